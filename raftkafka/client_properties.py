@@ -1,4 +1,4 @@
-"""Layer 5: reads the properties files of Kafka's clients and of librdkafka, with their TLS settings and logins.
+"""Reads the properties files of Kafka's clients and of librdkafka, with their TLS settings and logins.
 
 This is not in `raftkafka.client`, because it reads the environment through the adapters and prints warnings as the
 commands do.

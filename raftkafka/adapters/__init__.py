@@ -1,1 +1,1 @@
-"""Layer 4: the only owners of real I/O - disk, sockets, Raft, peers, other clusters, metrics."""
+"""The only owners of real I/O - disk, sockets, Raft, peers, other clusters, metrics."""

@@ -1,4 +1,4 @@
-"""Keeps the keys of the token issuer current, and verifies OAUTHBEARER tokens with them (KIP-768). Layer 4.
+"""Keeps the keys of the token issuer current, and verifies OAUTHBEARER tokens with them (KIP-768).
 
 A login makes the node read the keys if they are older than the refresh interval, if their file has changed, or if none
 of them fits its token. Invariants: one read runs at a time. Reads that fail or find nothing new are ever further apart,

@@ -1,4 +1,4 @@
-"""Runs steps in the order in which they came, in slices (docs/design/event-loop.md). Layer 3.
+"""Runs steps in the order in which they came, in slices (docs/design/event-loop.md).
 
 It is for callbacks that can come in thousands at once, such as the appends that one sync commits.
 """

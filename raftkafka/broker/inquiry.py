@@ -1,6 +1,6 @@
 """Asks other nodes questions that they may leave unanswered.
 
-Layer 3. Invariant: a node that is down or slow raises nothing here. The caller decides what its silence means.
+Invariant: a node that is down or slow raises nothing here. The caller decides what its silence means.
 """
 
 from __future__ import annotations

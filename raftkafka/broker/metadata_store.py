@@ -1,6 +1,6 @@
 """The replicated image on this node: applies what Raft commits, and tells the node what changed.
 
-Layer 3. Invariant I16: the image moves only in `apply` and `restore`, in the order of the Raft log. The next
+Invariant I16: the image moves only in `apply` and `restore`, in the order of the Raft log. The next
 image is a pure function of the current one, so it is computed in slices beforehand, and readers never see a part of an entry.
 """
 

@@ -1,4 +1,4 @@
-"""Collects the facts for `metadata.risks` from this node's image and its view of Raft. Layer 3."""
+"""Collects the facts for `metadata.risks` from this node's image and its view of Raft."""
 
 from __future__ import annotations
 

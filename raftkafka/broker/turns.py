@@ -1,6 +1,6 @@
 """Shares the event loop: long work runs in slices, and all slices of one loop iteration share one budget.
 
-Layer 3. Work is an ordinary function with the yield points of `model.slices`. It runs in a greenlet, so it can pause at
+Work is an ordinary function with the yield points of `model.slices`. It runs in a greenlet, so it can pause at
 any depth, and on the loop's thread, so it needs no locks. Timers and sockets, and with them Raft and the broker's
 heartbeats, are served between two turns. One greenlet runs new jobs one after the other until one of them pauses, so
 short jobs share the cost of the switch. See docs/design/event-loop.md.

@@ -1,1 +1,1 @@
-"""Layer 5: `rk`. The folder `commands` has a module per noun, and the modules here serve several commands."""
+"""`rk`. The folder `commands` has a module per noun, and the modules here serve several commands."""

@@ -1,4 +1,4 @@
-"""The admin client as the commands use it. Layer 5."""
+"""The admin client as the commands use it."""
 
 from __future__ import annotations
 

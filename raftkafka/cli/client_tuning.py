@@ -1,4 +1,4 @@
-"""The properties of a --command-config file that do not concern security. Layer 5.
+"""The properties of a --command-config file that do not concern security.
 
 Invariant: no property can make a command fail that works without it. One file often serves applications too, whose
 timeouts, sessions and quotas do not suit `rk`. So few properties apply, and a terminal is told about the others.

@@ -1,4 +1,4 @@
-"""Decides which cluster a command talks to, and with which client properties. Layer 5.
+"""Decides which cluster a command talks to, and with which client properties.
 
 Invariants: a profile gives both the address and the properties, or neither, so its login reaches no other cluster. No
 stored state selects a profile: a command without --profile and RK_PROFILE behaves as if there were none.

@@ -1,4 +1,4 @@
-"""Gives the clients of a command the options of its --command-config file or its profile. Layer 5."""
+"""Gives the clients of a command the options of its --command-config file or its profile."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Makes sure that `rk` drops no option silently. Layer 5.
+"""Makes sure that `rk` drops no option silently.
 
 click keeps only the last of several values, so every command line is checked here before click parses it. Values from
 the environment are defaults, and conflict with nothing.

@@ -1,4 +1,4 @@
-"""Runs a command with an admin client that uses only nodes with current metadata. Layer 5."""
+"""Runs a command with an admin client that uses only nodes with current metadata."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-r"""`\t`, `\n`, `\0` and `\\` in arguments, since a shell hands them over as they were typed. Layer 5, pure."""
+r"""`\t`, `\n`, `\0` and `\\` in arguments, since a shell hands them over as they were typed. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An example or two for every command: in its `--help`, and in the manual page. Layer 5.
+"""An example or two for every command: in its `--help`, and in the manual page.
 
 Invariant: a pasted example harms no cluster. If its command can do harm without a question, the example is a dry run,
 or names only things that are called `demo`, or needs a file that the user has written for it.

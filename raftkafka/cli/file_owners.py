@@ -1,4 +1,4 @@
-"""Warns when root writes into the directories of a node that runs as another user. Layer 5."""
+"""Warns when root writes into the directories of a node that runs as another user."""
 
 from __future__ import annotations
 

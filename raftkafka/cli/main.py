@@ -1,4 +1,4 @@
-"""The entry point of `rk`. Layer 5.
+"""The entry point of `rk`.
 
 Exit codes: 0 done, 1 failed (one line on stderr says why), 2 wrong usage, 130 interrupted. Other modules are imported
 lazily, so that `rk topic list` does not load the broker, and Ctrl-C during an import prints no traceback.

@@ -1,4 +1,4 @@
-"""Options that several commands share. Layer 5."""
+"""Options that several commands share."""
 
 from __future__ import annotations
 

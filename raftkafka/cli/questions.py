@@ -1,4 +1,4 @@
-"""The question that `rk` asks before a deletion that cannot be undone. Layer 5.
+"""The question that `rk` asks before a deletion that cannot be undone.
 
 Invariant: without a terminal, or with --yes, a command asks nothing and sends no request for the question's sake.
 """

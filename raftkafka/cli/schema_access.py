@@ -1,4 +1,4 @@
-"""How `rk schema`, `rk produce` and `rk consume` reach the cluster's schema registry. Layer 5."""
+"""How `rk schema`, `rk produce` and `rk consume` reach the cluster's schema registry."""
 
 from __future__ import annotations
 

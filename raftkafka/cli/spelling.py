@@ -1,4 +1,4 @@
-"""Translates command lines in the style of Kafka's scripts or docker to `rk` syntax. Layer 5.
+"""Translates command lines in the style of Kafka's scripts or docker to `rk` syntax.
 
 `rk topics --create --topic x` becomes `rk topic create x`. An unknown command is refused with suggestions.
 """

@@ -1,4 +1,4 @@
-"""Lets every option of `rk` take a duration or a size where it takes a number of such units. Layer 5.
+"""Lets every option of `rk` take a duration or a size where it takes a number of such units.
 
 A command declares a plain range, and states the unit in the option's name (`--wait-ms`) or placeholder (`SECONDS`).
 The placeholder KEY=VALUE marks a config, whose key states the unit. Invariant: commands see only plain numbers, and a

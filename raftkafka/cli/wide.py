@@ -1,4 +1,4 @@
-"""The option for details that a terminal gets by default. Layer 5.
+"""The option for details that a terminal gets by default.
 
 Invariant: without the option, a pipe gets no new column, line or field, because scripts read it.
 """

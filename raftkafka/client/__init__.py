@@ -1,4 +1,4 @@
-"""Layer 3: the asyncio client - connection, routing, producer, consumer, admin.
+"""The asyncio client - connection, routing, producer, consumer, admin.
 
 Names are imported on first use, because a node needs only the connection and each command needs only part of the client.
 """

@@ -1,4 +1,4 @@
-"""What a handler of records may be, and how one call of it runs. Layer 3.
+"""What a handler of records may be, and how one call of it runs.
 
 Invariant: each call has its own copy of the context, so that no call sees the context variables of another.
 """

@@ -1,4 +1,4 @@
-"""Judges what an outside HTTP service has answered, and words its failure. Layer 3.
+"""Judges what an outside HTTP service has answered, and words its failure.
 
 Invariant: a failure's text is one short line without the secrets of the request, even if the service repeats them.
 """

@@ -1,4 +1,4 @@
-"""Chooses the proxy of a request to an outside service. Layer 3.
+"""Chooses the proxy of a request to an outside service.
 
 The environment decides, by `http_proxy`, `https_proxy` and `no_proxy`. Invariant: a request to loopback uses no proxy,
 because the proxy would reach its own machine. httpx2's own choice lacks that rule, and does not name the proxy.

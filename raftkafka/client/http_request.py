@@ -1,4 +1,4 @@
-"""Makes raftkafka's HTTP requests with httpx2, each within the limits that its caller names. Layer 3.
+"""Makes raftkafka's HTTP requests with httpx2, each within the limits that its caller names.
 
 Invariants: a request ends at its deadline, even if the server sends a byte now and then. No more of a response is kept
 than its limit allows, and none is decompressed. Neither a failure nor a log line quotes a header, a body or a URL,

@@ -1,4 +1,4 @@
-"""Decides when an outside HTTP service is asked again: one policy for token issuers, key sets and registries. Layer 3.
+"""Decides when an outside HTTP service is asked again: one policy for token issuers, key sets and registries.
 
 A failure that may pass is retried with back-off, and never before its `Retry-After`. A final one is not retried, and the
 next request waits much longer. Invariant: the pause belongs to the `Retries`, and not to a call. Callers that share one

@@ -1,4 +1,4 @@
-"""Failed records whose error has not reached the program. Layer 3.
+"""Failed records whose error has not reached the program.
 
 Invariant: each failed record reaches the program, through its own future or as a RecordsLostError.
 """

@@ -1,4 +1,4 @@
-"""Sends ListOffsets, DeleteRecords, Fetch and similar requests to partition leaders. Layer 3."""
+"""Sends ListOffsets, DeleteRecords, Fetch and similar requests to partition leaders."""
 
 from __future__ import annotations
 

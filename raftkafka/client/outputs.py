@@ -1,4 +1,4 @@
-"""Which sent records are the outputs of which consumer or job. Layer 3.
+"""Which sent records are the outputs of which consumer or job.
 
 A send belongs to the readers of its context. A thread or task without a reader in its context may be working for any
 of them, so its sends belong to all that have records at that moment.

@@ -1,4 +1,4 @@
-"""Reads portions of records for code that must not hold its event loop, such as a node's console. Layer 3.
+"""Reads portions of records for code that must not hold its event loop, such as a node's console.
 
 Invariants: a batch is decompressed and searched once while it is kept, however many portions are read from it. Memory
 is bounded by `KEPT_BYTES_MAX`, and by one batch and one portion for each of `HEAVY_READS_MAX`. A reader brings its own

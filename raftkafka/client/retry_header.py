@@ -1,4 +1,4 @@
-"""The header that marks the copy of a job that has raised `RetryLater`. Layer 3, pure.
+"""The header that marks the copy of a job that has raised `RetryLater`. Pure.
 
 Its value is `ATTEMPTS TOPIC GROUP`. Invariant: the header counts only in the topic that it names. A job may pass its
 headers on to another topic, whose groups must neither skip that record nor inherit the attempts.

@@ -1,4 +1,4 @@
-"""How a job asks to run again later, and the copy of its record that then waits. Layer 3, pure."""
+"""How a job asks to run again later, and the copy of its record that then waits. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Where the job of a copy in a retry topic began. Layer 3, pure.
+"""Where the job of a copy in a retry topic began. Pure.
 
 A copy has the header `retry-of`, whose value is `TOPIC PARTITION OFFSET`. Invariant: the header counts only in the retry
 topic of the topic that it names, because a job may pass its headers on.

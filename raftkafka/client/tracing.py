@@ -1,4 +1,4 @@
-"""Optional tracing: the producer puts its trace context into record headers, and the consumer continues it. Layer 3.
+"""Optional tracing: the producer puts its trace context into record headers, and the consumer continues it.
 
 The `traceparent` and `tracestate` headers follow W3C Trace Context, so other clients understand them. Producers that do
 not trace are unaffected.

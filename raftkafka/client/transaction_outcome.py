@@ -1,4 +1,4 @@
-"""Tells the consumers that take part in a transaction how it ends. Layer 3."""
+"""Tells the consumers that take part in a transaction how it ends."""
 
 from __future__ import annotations
 

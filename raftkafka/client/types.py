@@ -1,4 +1,4 @@
-"""The client's public types and errors. Layer 3.
+"""The client's public types and errors.
 
 Per-record types are tuples: building a frozen dataclass costs four times as much.
 """

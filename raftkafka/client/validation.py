@@ -1,4 +1,4 @@
-"""Rejects names that cannot be encoded, while the error can still reach the caller. Layer 3, pure."""
+"""Rejects names that cannot be encoded, while the error can still reach the caller. Pure."""
 
 from __future__ import annotations
 

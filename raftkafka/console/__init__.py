@@ -1,1 +1,1 @@
-"""Layer 4: the web console of every node, a JSON API under `/api/v1` and its pages. Imported on first use."""
+"""The web console of every node, a JSON API under `/api/v1` and its pages. Imported on first use."""

@@ -1,4 +1,4 @@
-"""The console of one node, as an ASGI application. Layer 4.
+"""The console of one node, as an ASGI application.
 
 Static pages are served without importing the API. The import runs in steps of a few tens of milliseconds at most,
 because the broker shares the event loop.

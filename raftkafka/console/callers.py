@@ -1,4 +1,4 @@
-"""Keeps a context for each caller: its clients, its view of the broker, and what it has measured. Layer 4.
+"""Keeps a context for each caller: its clients, its view of the broker, and what it has measured.
 
 Invariant: callers whose rights may differ share no client and no measurement. ACLs may name a host, so a caller is a
 user at an address.

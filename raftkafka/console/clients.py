@@ -1,4 +1,4 @@
-"""The clients of one caller, which connect to the node's own listener like any other client. Layer 4.
+"""The clients of one caller, which connect to the node's own listener like any other client.
 
 Validation, forwarding to the controller, quotas and error codes are therefore the same as everywhere. Each kind of
 client is created on first use.

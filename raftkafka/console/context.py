@@ -1,4 +1,4 @@
-"""The context that every API handler receives with its request. Layer 4.
+"""The context that every API handler receives with its request.
 
 Invariant: everything in a context acts as one caller, so the brokers have judged whatever a handler learns from it.
 """

@@ -1,4 +1,4 @@
-"""Turns records into messages: decodes them, applies a filter, and marks their transactions. Layer 4."""
+"""Turns records into messages: decodes them, applies a filter, and marks their transactions."""
 
 from __future__ import annotations
 

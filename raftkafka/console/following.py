@@ -1,4 +1,4 @@
-"""The events of a stream that follows a topic. Layer 4.
+"""The events of a stream that follows a topic.
 
 `message` is a match. `skipped` counts offsets that were passed unexamined. `undecoded` counts further records that may
 match but could not be decoded. `decided` gives the outcome for a message that was sent as open.

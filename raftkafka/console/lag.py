@@ -1,4 +1,4 @@
-"""Samples the lag of one caller's groups while a page shows it. Layer 4.
+"""Samples the lag of one caller's groups while a page shows it.
 
 The number of groups and of samples per group is bounded, and sampling stops when requests do.
 """

@@ -1,4 +1,4 @@
-"""Merges prefetched records of several partitions by timestamp, forwards or backwards. Layer 4, pure.
+"""Merges prefetched records of several partitions by timestamp, forwards or backwards. Pure.
 
 Within a partition, records stay in offset order. Producers may set timestamps, and one wrong timestamp must not hold
 back the records after it. A record is therefore due as soon as any later record in `ahead` is due, and a lane is

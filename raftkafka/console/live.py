@@ -1,4 +1,4 @@
-"""Live events for one caller's open pages: this node's statistics every second, and topic changes. Layer 4.
+"""Live events for one caller's open pages: this node's statistics every second, and topic changes.
 
 Measuring runs only while a stream is open, and the caller's streams share it. Each stream has a short queue that drops events
 when full, since newer statistics supersede older ones.

@@ -1,4 +1,4 @@
-"""Matches messages against a search, by their bytes and by their decoded text. Layer 4."""
+"""Matches messages against a search, by their bytes and by their decoded text."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The console's interface to the node that serves it. Layer 4.
+"""The console's interface to the node that serves it.
 
 Invariant: the node offers the console no image and no client of its own. Every way into the cluster belongs to a caller.
 """

@@ -1,4 +1,4 @@
-"""Fetches log start and end offsets from partition leaders. Layer 4."""
+"""Fetches log start and end offsets from partition leaders."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The admin client as the console uses it: it reads records in the node's slices. Layer 4."""
+"""The admin client as the console uses it: it reads records in the node's slices."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The questions that routes ask this node's broker in the name of their caller. Layer 4.
+"""The questions that routes ask this node's broker in the name of their caller.
 
 Every method raises ApiError if the broker refuses the caller.
 """

@@ -1,4 +1,4 @@
-"""Reads and searches messages of several partitions in timestamp order, forwards or backwards. Layer 4.
+"""Reads and searches messages of several partitions in timestamp order, forwards or backwards.
 
 A read is bounded by records and bytes scanned, response size and time. Whichever limit ends it, the results have no
 gaps, and a later request can resume at the returned positions. Records are examined in portions.

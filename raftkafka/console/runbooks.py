@@ -1,4 +1,4 @@
-"""The runbooks that the console serves, so that a remedy's link works without the internet. Layer 4.
+"""The runbooks that the console serves, so that a remedy's link works without the internet.
 
 A wheel has copies of ops/runbooks/ beside this module. setup.py and deploy/Containerfile make them.
 """

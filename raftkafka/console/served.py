@@ -1,4 +1,4 @@
-"""Assembles the API and its dependencies on the first request. Layer 4."""
+"""Assembles the API and its dependencies on the first request."""
 
 from __future__ import annotations
 

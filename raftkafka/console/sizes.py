@@ -1,4 +1,4 @@
-"""Fetches replica sizes from the brokers. Layer 4."""
+"""Fetches replica sizes from the brokers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Serves the package's static files and the runbooks, which are read once and cached. Layer 4.
+"""Serves the package's static files and the runbooks, which are read once and cached.
 
 Request paths are looked up in a table and never reach the file system.
 """

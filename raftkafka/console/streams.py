@@ -1,4 +1,4 @@
-"""Server-sent event streams, limited in number and duration. Layer 4.
+"""Server-sent event streams, limited in number and duration.
 
 Each open stream costs a connection and work, so streams beyond the limit are refused. A client that stops reading is
 disconnected; a slow client delays only its own stream. A stream ends with the login that opened it. Format:

@@ -1,4 +1,4 @@
-"""Sets the throttle of a reassignment, and removes it when the reassignment has finished. Layer 4.
+"""Sets the throttle of a reassignment, and removes it when the reassignment has finished.
 
 This automates `kafka-reassign-partitions.sh --verify`, with the rights of the caller who started the reassignment.
 Invariant: a throttle is removed unasked only when the controller reports no running moves. If the node restarts or the

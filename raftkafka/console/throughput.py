@@ -1,4 +1,4 @@
-"""Measures the write rates of one caller's topics while a page shows the overview or the topic list. Layer 4.
+"""Measures the write rates of one caller's topics while a page shows the overview or the topic list.
 
 A node counts only the partitions that it leads, so the rates come from two samples of all log end offsets and sizes.
 Measuring stops `UNTIL_S` after the last request.

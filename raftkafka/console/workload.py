@@ -1,4 +1,4 @@
-"""What the requests of all callers share, so that together they take bounded time per turn and bounded memory. Layer 4."""
+"""What the requests of all callers share, so that together they take bounded time per turn and bounded memory."""
 
 from __future__ import annotations
 

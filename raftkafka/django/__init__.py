@@ -1,4 +1,4 @@
-"""Layer 5: a backend for Django's tasks. `rk worker raftkafka.django.worker` runs its jobs."""
+"""A backend for Django's tasks. `rk worker raftkafka.django.worker` runs its jobs."""
 
 from raftkafka.django.backend import Backend
 

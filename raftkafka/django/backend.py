@@ -1,4 +1,4 @@
-"""Enqueues Django's tasks as the jobs of `raftkafka.tasks`. Layer 5."""
+"""Enqueues Django's tasks as the jobs of `raftkafka.tasks`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The names of Django's tasks, from Django 6 or else from the package django-tasks. Layer 5."""
+"""The names of Django's tasks, from Django 6 or else from the package django-tasks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Registers the tasks of a Django project, and runs each job as Django runs a request. Layer 5."""
+"""Registers the tasks of a Django project, and runs each job as Django runs a request."""
 
 from __future__ import annotations
 

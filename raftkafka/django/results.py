@@ -1,4 +1,4 @@
-"""Stores the values that Django's tasks return, and describes a job as a `TaskResult`. Layer 5.
+"""Stores the values that Django's tasks return, and describes a job as a `TaskResult`.
 
 Django has no option for results, so every value but None is stored. A task that returns nothing costs no write, and its
 state is read from the queue like that of any other job.

@@ -1,4 +1,4 @@
-"""The MODULE for `rk worker`: importing it loads the project that DJANGO_SETTINGS_MODULE names. Layer 5."""
+"""The MODULE for `rk worker`: importing it loads the project that DJANGO_SETTINGS_MODULE names."""
 
 from raftkafka.django.jobs import register_project
 

@@ -1,4 +1,4 @@
-"""This broker as each HTTP caller may see it; implements `ports.caller_view`. Layer 3.
+"""This broker as each HTTP caller may see it; implements `ports.caller_view`.
 
 Requests pass the same rules as those from a socket. They are answered in place, because a timeline needs one for each
 partition, and because a page must show this node's metadata even while the node has no controller.

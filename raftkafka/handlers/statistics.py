@@ -1,6 +1,6 @@
 """A snapshot of this broker for metrics. It is read at scrape time, so the hot path pays nothing.
 
-Layer 3. The reading may pause, so values of different partitions may be some milliseconds apart.
+The reading may pause, so values of different partitions may be some milliseconds apart.
 """
 
 from __future__ import annotations

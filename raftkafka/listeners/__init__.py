@@ -1,1 +1,1 @@
-"""Layer 4: the listeners for clients, HTTP and ZooKeeper's protocol, and their connections."""
+"""The listeners for clients, HTTP and ZooKeeper's protocol, and their connections."""

@@ -1,4 +1,4 @@
-"""Finds the entry of `max.connections.per.ip.overrides` for an address. Layer 4.
+"""Finds the entry of `max.connections.per.ip.overrides` for an address.
 
 Invariant: a new list never waits for a name server. Its addresses apply at once, and a host name once it is resolved.
 """

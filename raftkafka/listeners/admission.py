@@ -1,4 +1,4 @@
-"""Decides which connections a listener serves. Layer 4.
+"""Decides which connections a listener serves.
 
 Invariant: a client is admitted only within the total limit, the limit of its address, and the node's descriptors. No limit
 counts or refuses a connection that has proved the cluster secret. So above the limits, the listener of the nodes keeps a

@@ -1,4 +1,4 @@
-"""The budgets that the connections of all ports of a node share. Layer 4."""
+"""The budgets that the connections of all ports of a node share."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The limits for log lines about bad connections. Layer 4."""
+"""The limits for log lines about bad connections."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Limits the total memory that the connections of a node hold.
 
-Layer 4. Each connection has its own limits, but a client can open many: twenty that request 55 MB and never read would
+Each connection has its own limits, but a client can open many: twenty that request 55 MB and never read would
 hold a gigabyte. Invariant: while the total exceeds `max_bytes`, the connection that holds the most is closed.
 """
 

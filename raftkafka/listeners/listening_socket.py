@@ -1,6 +1,6 @@
 """One listening socket: admits, tracks and closes its connections.
 
-Layer 4. The listeners for clients and the ZooKeeper port both use this class.
+The listeners for clients and the ZooKeeper port both use this class.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The memory into which connections receive. It passes large frames to the session without copying them. Layer 4.
+"""The memory into which connections receive. It passes large frames to the session without copying them.
 
 All connections of a node read into one shared buffer. A connection copies its bytes if they are few, and otherwise takes
 that buffer over until it has served them. An idle connection therefore has no buffer. Buffers are anonymous

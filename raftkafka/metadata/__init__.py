@@ -1,1 +1,1 @@
-"""Layer 1: the cluster's metadata - commands and their bytes, the image, decide, apply, placement, election. Pure."""
+"""The cluster's metadata - commands and their bytes, the image, decide, apply, placement, election. Pure."""

@@ -1,6 +1,6 @@
 """Applies commands. This is the only place where the image changes.
 
-Layer 1, pure. `apply` is total: it always returns an image and an error code, because an entry that raises would block
+Pure. `apply` is total: it always returns an image and an error code, because an entry that raises would block
 every node forever (I16). A command whose guard fails changes nothing. The invariants listed in `image` hold after every
 command, so no commit can expose a broken state.
 """

@@ -1,6 +1,6 @@
 """The differences between two images, for the reconciler and the watches of a node.
 
-Layer 1, pure. A change identifies an object but does not carry its state. Readers take that from the image, so they
+Pure. A change identifies an object but does not carry its state. Readers take that from the image, so they
 reach the right state even if they merge or miss steps.
 """
 

@@ -1,6 +1,6 @@
 """The bytes of commands: a Raft entry of the metadata log is a CBOR array of them, a command `[type, version, field, ...]`.
 
-Layer 1, pure. Types and versions are never given a second meaning. A node that does not know one stops rather than guess, because skipping it
+Pure. Types and versions are never given a second meaning. A node that does not know one stops rather than guess, because skipping it
 would let its image differ.
 """
 

@@ -1,4 +1,4 @@
-"""The decorator that declares a command. Layer 1, pure."""
+"""The decorator that declares a command. Pure."""
 
 from __future__ import annotations
 

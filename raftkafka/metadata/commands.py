@@ -1,6 +1,6 @@
 """The commands that the controller commits to the metadata log through Raft.
 
-Layer 1, pure. A command states what happened to one broker, topic or partition. `apply` derives the consequences (a
+Pure. A command states what happened to one broker, topic or partition. `apply` derives the consequences (a
 fenced broker leaves its ISRs) identically on every node, so entries stay small and no fact is committed without its
 consequences. Every command carries a guard, the broker epoch or partition epoch at the time of the decision, so that a
 stale command yields an error.

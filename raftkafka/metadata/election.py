@@ -1,6 +1,6 @@
 """Leader election: from the ISR in replica order, otherwise from the eligible leader replicas.
 
-Layer 1, pure. The eligible leader replicas (ELR, KIP-966) are outside the ISR but still have every committed record:
+Pure. The eligible leader replicas (ELR, KIP-966) are outside the ISR but still have every committed record:
 they left the ISR when it fell below `min.insync.replicas`, and since then nothing is committed (a leader's high
 watermark does not advance while there is an ELR, see `storage.replica.leader`). Invariants: I4, every member of ISR and ELR has
 all committed records, so a clean election loses nothing (I1). A replica outside both is elected only if

@@ -1,6 +1,6 @@
 """The configs of a group, with Kafka's names, types, defaults and bounds, and our own for back-off: one row per config.
 
-Layer 1, pure. A group need not exist to have configs, and they outlive it. The controller validates them against its own
+Pure. A group need not exist to have configs, and they outlive it. The controller validates them against its own
 settings. `apply` checks only the limits below, which are the same on every node, so a new row needs no feature level.
 """
 

@@ -1,6 +1,6 @@
 """The history of a partition: its latest leader and ISR changes, each with its cause.
 
-Layer 1, pure. It is part of the image, so it is durable and identical on all nodes. Its times come from the
+Pure. It is part of the image, so it is durable and identical on all nodes. Its times come from the
 controller's clock. It is held in memory and in every snapshot, so it is bounded per partition, more tightly in large
 clusters.
 """

@@ -1,4 +1,4 @@
-"""Recognizes ACLs that no request can match. Layer 1, pure.
+"""Recognizes ACLs that no request can match. Pure.
 
 The controller refuses to create them, and `rk lint` reports stored ones. Applying a command must not use these checks:
 earlier releases stored such ACLs, and every release must build the same image from the same commands.

@@ -1,6 +1,6 @@
 """The configs of topics, groups and brokers that a request may set, but that have no effect here.
 
-Layer 1, pure. The commands, the controller's log, DescribeConfigs and the manual all take them from this table.
+Pure. The commands, the controller's log, DescribeConfigs and the manual all take them from this table.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The image: everything the cluster has agreed on through Raft, as one immutable value.
 
-Layer 1, pure. A new image shares unchanged parts with its predecessor, so a reader may keep one indefinitely. `apply`
+Pure. A new image shares unchanged parts with its predecessor, so a reader may keep one indefinitely. `apply`
 maintains these invariants for each partition:
 - ISR and ELR are disjoint subsets of the replicas;
 - every member of the ISR is active: its broker is neither fenced nor shutting down;

@@ -1,4 +1,4 @@
-"""How many connections per second an address may make, `connection_creation_rate` of KIP-612: decided and applied. Layer 1, pure."""
+"""How many connections per second an address may make, `connection_creation_rate` of KIP-612: decided and applied. Pure."""
 
 from __future__ import annotations
 

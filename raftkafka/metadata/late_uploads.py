@@ -1,6 +1,6 @@
 """Warns of the configs with which a tiered topic uploads nothing until its disk fills up.
 
-Layer 1, pure. A copy lag of -1 stands for the local retention. Without one, a segment is due only when it is deleted. Kafka
+Pure. A copy lag of -1 stands for the local retention. Without one, a segment is due only when it is deleted. Kafka
 accepts these configs, so they are not refused.
 """
 

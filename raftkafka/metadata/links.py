@@ -1,4 +1,4 @@
-"""Links and mirrored topics, as the image has them (docs/design/links.md). Layer 1, pure."""
+"""Links and mirrored topics, as the image has them (docs/design/links.md). Pure."""
 
 from __future__ import annotations
 

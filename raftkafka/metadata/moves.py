@@ -1,6 +1,6 @@
 """Connects the planner to the image: what the controller aims at, how far it is, and which moves lead there.
 
-Layer 1, pure; may pause. A partition that is being reassigned counts with its target replicas.
+Pure; may pause. A partition that is being reassigned counts with its target replicas.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Where the ACLs and quotas of this cluster came from, as it tells a link that follows it. Layer 1, pure.
+"""Where the ACLs and quotas of this cluster came from, as it tells a link that follows it. Pure.
 
 See docs/design/links.md.
 """

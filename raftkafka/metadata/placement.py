@@ -1,6 +1,6 @@
 """Places the replicas of new partitions, spreading leaders evenly and replicas across machines and racks.
 
-Layer 1, pure. The algorithm is Kafka's (AdminUtils.assignReplicasToBrokers, KIP-36): brokers are arranged so that racks
+Pure. The algorithm is Kafka's (AdminUtils.assignReplicasToBrokers, KIP-36): brokers are arranged so that racks
 alternate, leaders go round this list from a random start, and the followers' distance to the leader grows with each
 round, so that the followers of one leader are spread as well. A partition gets two replicas on one machine only if no
 other machine is left. A broker with little free space is left out for some or all of the partitions.

@@ -1,6 +1,6 @@
 """Client quotas: validation, lookup for a client, and their commands.
 
-Layer 1, pure. The order of precedence is Kafka's (https://kafka.apache.org/documentation/#design_quotas): a user's
+Pure. The order of precedence is Kafka's (https://kafka.apache.org/documentation/#design_quotas): a user's
 client id before the user, the user before the client id, and a specific name before the default in each.
 """
 

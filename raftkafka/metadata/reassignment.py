@@ -1,6 +1,6 @@
 """The state of a partition reassignment (KIP-455).
 
-Layer 1, pure. `replicas` lists the target in order, followed by the replicas that await removal. `adding` were not
+Pure. `replicas` lists the target in order, followed by the replicas that await removal. `adding` were not
 replicas before the reassignment; `removing` are not in the target. So the target is `replicas` without `removing`, and
 a cancellation returns to `replicas` without `adding`. Invariants:
 - I1, I4: an ISR member is removed only when all remaining replicas are in the current ISR (a cancellation needs only

@@ -1,4 +1,4 @@
-"""Validates and applies ACLs and SCRAM credentials. Layer 1, pure."""
+"""Validates and applies ACLs and SCRAM credentials. Pure."""
 
 from __future__ import annotations
 

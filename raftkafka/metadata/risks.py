@@ -1,6 +1,6 @@
 """What stops if any one node stops now? `assess` answers for `rk`, the console, the metrics and rollouts.
 
-Layer 1, pure; may pause.
+Pure; may pause.
 Invariant: what could not be checked is a risk, so an answer without risks is never a guess.
 """
 

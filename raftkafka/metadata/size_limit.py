@@ -1,4 +1,4 @@
-"""Keeps the image small enough for a snapshot. Layer 1.
+"""Keeps the image small enough for a snapshot.
 
 The limits on topics, ACLs, quotas and znodes add up to more than a snapshot holds. Measuring an image means encoding
 it, so that happens only when an estimate comes near the limit.

@@ -1,6 +1,6 @@
 """Encodes the whole image for a Raft snapshot.
 
-Layer 1, pure. The round trip is exact. `[version, cluster id, feature level, defaults, configured defaults, broker
+Pure. The round trip is exact. `[version, cluster id, feature level, defaults, configured defaults, broker
 configs, client quotas, time, [broker...], next producer id, controller epoch, znodes, [topic...]]` in CBOR; a version
 that is not known stops the node, as an unknown command does. `[[acl...], [credential...]]`, the upkeep, the group
 configs, the links, the origins of rights, the claim and the backup follow, up to the last of them that is not empty. A broker ends

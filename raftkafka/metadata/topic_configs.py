@@ -1,6 +1,6 @@
 """Checks the configs of a topic, and spells them for storage. `settings/topics/` declares them.
 
-Layer 1, pure. Unknown keys are refused rather than silently ignored.
+Pure. Unknown keys are refused rather than silently ignored.
 Invariant: commands hold configs as `spelled` writes them, so that readers of the image need to know only one spelling.
 """
 

@@ -1,4 +1,4 @@
-"""What decisions need to know about all topics. Layer 1, pure.
+"""What decisions need to know about all topics. Pure.
 
 Each image inherits it from its predecessor, so that a small request scans nothing.
 """

@@ -1,6 +1,6 @@
 """The goals that the controller pursues by itself. They are part of the image, so they survive a failover.
 
-Layer 1, pure. The image holds goals and no plans: each controller computes the moves from the current state.
+Pure. The image holds goals and no plans: each controller computes the moves from the current state.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Layer 0: ids, error codes, request and response values, and the loader of compiled code. Pure; imports nothing of ours."""
+"""Ids, error codes, request and response values, and the loader of compiled code. Pure; imports nothing of ours."""

@@ -1,4 +1,4 @@
-"""The ACLs of a cluster, with the indexes that rights and filters need. Layer 0.
+"""The ACLs of a cluster, with the indexes that rights and filters need.
 
 The indexes are part of the value, so a change of one ACL rebuilds nothing: a copy shares every inner map that it does
 not change. Invariant: a table that is in an image is never changed.

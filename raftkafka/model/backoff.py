@@ -1,4 +1,4 @@
-"""Delays that double after each failure. Layer 0: randomness is an argument."""
+"""Delays that double after each failure. Randomness is an argument."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the metadata knows of the cluster's backup and of its last restore. Layer 0.
+"""What the metadata knows of the cluster's backup and of its last restore.
 
 A *restore point* is an object in the store from which the cluster can be brought back as it was at one moment.
 """

@@ -1,4 +1,4 @@
-"""The records for which a batch was refused (KIP-467), and how many of them one response names. Layer 0.
+"""The records for which a batch was refused (KIP-467), and how many of them one response names.
 
 A client takes a record that is not named for a valid one, which it may send again. If no record is named, it blames
 them all. Invariant: a list that is cut keeps its first records, and so blames no valid record. A bad one that is

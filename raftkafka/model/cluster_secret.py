@@ -1,4 +1,4 @@
-"""The cluster's secret, with the other value that a node accepts while the secret is being changed. Layer 0."""
+"""The cluster's secret, with the other value that a node accepts while the secret is being changed."""
 
 from __future__ import annotations
 

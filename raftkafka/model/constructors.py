@@ -1,4 +1,4 @@
-"""Faster constructors for the values that are made once for each row of a request. Layer 0.
+"""Faster constructors for the values that are made once for each row of a request.
 
 A call of a class puts its keywords into a dict, and `__init__` takes them out again. A function gets them directly,
 which halves the cost of a small value.

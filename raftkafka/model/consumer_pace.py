@@ -1,4 +1,4 @@
-"""Paces a librdkafka consumer that reads a backlog, so that its queue does not fill up (docs/design/fetch.md). Layer 0.
+"""Paces a librdkafka consumer that reads a backlog, so that its queue does not fill up (docs/design/fetch.md).
 
 librdkafka stops fetching for a second whenever its queue is full. An application that empties the queue sooner idles for
 the rest of that second. The pause reveals the application's speed: it has taken everything that was sent, except for

@@ -1,7 +1,7 @@
 """The messages that consumers exchange in a rebalance: Subscription (to the leader, in JoinGroup) and Assignment (back,
 in SyncGroup).
 
-Layer 1, pure. The bytes are Kafka's ConsumerProtocol, versions 0 to 3 (ConsumerProtocolSubscription.json and
+Pure. The bytes are Kafka's ConsumerProtocol, versions 0 to 3 (ConsumerProtocolSubscription.json and
 ConsumerProtocolAssignment.json): 1 added the owned partitions (KIP-429), 2 the generation (KIP-792), 3 the rack
 (KIP-881). As in Kafka, a version above 3 is read as 3, and trailing bytes are ignored.
 """

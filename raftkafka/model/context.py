@@ -1,7 +1,4 @@
-"""The details of a request's connection that handlers may use.
-
-Layer 0.
-"""
+"""The details of a request's connection that handlers may use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How long copied records must outlast their copy, so that the operator can check it before the original goes. Layer 0."""
+"""How long copied records must outlast their copy, so that the operator can check it before the original goes."""
 
 from __future__ import annotations
 

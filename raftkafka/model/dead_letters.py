@@ -1,4 +1,4 @@
-"""The headers of a dead letter (KIP-1191). Their values are text. Layer 0."""
+"""The headers of a dead letter (KIP-1191). Their values are text."""
 
 from typing import Final
 

@@ -1,6 +1,6 @@
 """How much a disk may still take. The controller, the brokers and the tools share these limits.
 
-Layer 0. A disk that holds only logs gets new replicas until it is 85 % full, and its last 10 % are the reserve. The
+A disk that holds only logs gets new replicas until it is 85 % full, and its last 10 % are the reserve. The
 limits refer to the space that the logs have or can get, so a large disk that other files have mostly filled still has room.
 """
 

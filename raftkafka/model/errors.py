@@ -1,6 +1,6 @@
 """The one table of error codes, and the exceptions that carry them.
 
-Layer 0. The numbers are Kafka's (https://kafka.apache.org/protocol#protocol_error_codes), so both protocols share them.
+The numbers are Kafka's (https://kafka.apache.org/protocol#protocol_error_codes), so both protocols share them.
 Two kinds of failure have two mechanisms: the fault of a peer or a user is an `ErrorCode` in a response (or an
 `ApiError` on the client's side); a broken invariant is an `InvariantViolationError`, which stops the partition or node
 that found it.

@@ -1,4 +1,4 @@
-"""Escaping of text that users chose, such as ids, paths and records. Layer 0.
+"""Escaping of text that users chose, such as ids, paths and records.
 
 Such text never begins a line of a log, controls a terminal or becomes shell syntax in a suggested command.
 """

@@ -1,6 +1,6 @@
 """The feature level of the metadata, which limits a cluster to the commands that all its nodes support.
 
-Layer 0. A node supports a range of levels. A new cluster starts at the highest level of its first controller. An
+A node supports a range of levels. A new cluster starts at the highest level of its first controller. An
 operator can later raise it to any level that every registered broker supports (KIP-584, `metadata.version`). A cluster
 below `LOWEST_SERVED` migrates to that level when all its nodes have started with this release.
 """

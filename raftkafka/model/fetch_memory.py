@@ -1,4 +1,4 @@
-"""What a connection knows about the memory of its fetches (`broker.fetch.memory`). Layer 0."""
+"""What a connection knows about the memory of its fetches (`broker.fetch.memory`)."""
 
 from __future__ import annotations
 

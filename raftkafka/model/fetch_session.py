@@ -1,6 +1,6 @@
 """The client side of an incremental fetch session (KIP-227), used by followers and consumers.
 
-Layer 1, pure. Invariant: `rows` matches the leader's copy of the session. If that is in doubt (`lost`), the next
+Pure. Invariant: `rows` matches the leader's copy of the session. If that is in doubt (`lost`), the next
 request is a full fetch.
 """
 

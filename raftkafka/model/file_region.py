@@ -1,6 +1,6 @@
 """Verified record batches that stay in their file until the sender passes them to a socket (docs/design/fetch.md).
 
-Layer 0. Invariant: the descriptor of a region is open for as long as the region exists.
+Invariant: the descriptor of a region is open for as long as the region exists.
 """
 
 from __future__ import annotations

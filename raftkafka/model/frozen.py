@@ -1,6 +1,6 @@
 """The decorators of dataclasses: `frozen` for values, and `mutable` for state.
 
-Layer 0. Type checkers reject changes to a frozen value; the interpreter does not check it. `dataclass(frozen=True)`
+Type checkers reject changes to a frozen value; the interpreter does not check it. `dataclass(frozen=True)`
 does, at a price: it compiles seven functions for each class, which took half of a node's startup time, and sets each
 field through `object.__setattr__`, which took a sixth of a small produce request.
 """

@@ -1,4 +1,4 @@
-"""Client addresses, and the addresses and networks that ACLs and quotas name. Layer 0.
+"""Client addresses, and the addresses and networks that ACLs and quotas name.
 
 Addresses are compared by value, so `::1` equals Java's `0:0:0:0:0:0:0:1`. As in Java, an IPv4-mapped address is an IPv4
 address, and no IPv6 network contains it.

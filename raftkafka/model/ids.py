@@ -1,6 +1,6 @@
 """Distinct ids get distinct types, so that a checker refuses an offset where a leader epoch is wanted.
 
-Layer 0. Names follow the vocabulary of the architecture page: term (Raft) is never leader epoch (partition), and index
+Names follow the vocabulary of the architecture page: term (Raft) is never leader epoch (partition), and index
 (Raft), offset (log) and position (byte in a file) are three different things.
 """
 

@@ -1,4 +1,4 @@
-"""The headers that make a record serial or unique (docs/design/share-groups.md#keys). Layer 0.
+"""The headers that make a record serial or unique (docs/design/share-groups.md#keys).
 
 They count in a topic with `share.keys.enable`. `serial` has no value, because it refers to the record's key. The value of
 `unique` is the unique key. A record that arrives late, as from a schedule, has `unique-since` too: the end offset that

@@ -1,4 +1,4 @@
-"""Keeps repeated log lines from filling a disk. Layer 0: time is an argument.
+"""Keeps repeated log lines from filling a disk. Time is an argument.
 
 Peers and clients choose both the text of such lines and their frequency, so the lines and the memory are both bounded.
 """

@@ -1,6 +1,6 @@
 """What a node knows about the origin of a Raft log: enough to tell two histories with one cluster id apart.
 
-Layer 0. Terms and indexes repeat when a majority of the voters loses its files or goes back to older copies. A lineage
+Terms and indexes repeat when a majority of the voters loses its files or goes back to older copies. A lineage
 is a set of facts, and may have gaps. Invariant: the committed facts of one history never contradict each other.
 See docs/design/recovery.md.
 """

@@ -1,4 +1,4 @@
-"""Keeps a list in a message short. Layer 0."""
+"""Keeps a list in a message short."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Converts durations and sizes such as `7d` and `10GiB` to the plain numbers that options and configs count in. Layer 0.
+"""Converts durations and sizes such as `7d` and `10GiB` to the plain numbers that options and configs count in.
 
 The end of a name states its unit, as in `retention.ms` or `--max-hold-ms`, so there is no table of names to keep.
 Invariant: a plain number is never changed, and no unit is guessed or rounded.

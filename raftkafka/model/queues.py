@@ -1,4 +1,4 @@
-"""The topics of a queue, and its configs (docs/design/share-groups.md#retention-that-waits). Layer 0."""
+"""The topics of a queue, and its configs (docs/design/share-groups.md#retention-that-waits)."""
 
 from __future__ import annotations
 

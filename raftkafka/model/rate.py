@@ -1,4 +1,4 @@
-"""A rate limiter for records. Layer 0: the clock is an argument."""
+"""A rate limiter for records. The clock is an argument."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A rate such as `10/s`, and how its deliveries are spread over time and partitions. Layer 0."""
+"""A rate such as `10/s`, and how its deliveries are spread over time and partitions."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Remembers which batches of idempotent producers may be in flight behind one that was refused for a passing reason.
 
-Layer 0. Such a batch must get the same error (docs/design/produce.md#behind-a-refusal). Invariant: one refusal is passed
+Such a batch must get the same error (docs/design/produce.md#behind-a-refusal). Invariant: one refusal is passed
 on once, so a producer that has given up the refused batch learns of the gap at its next try.
 """
 

@@ -1,4 +1,4 @@
-"""Names the topic in which one share group gets the jobs of one topic again. Layer 0.
+"""Names the topic in which one share group gets the jobs of one topic again.
 
 Invariant: no two groups share the prefix `__retry.GROUP.`, so an ACL on it covers one group.
 """

@@ -1,4 +1,4 @@
-"""Access control lists and SCRAM credentials, as the cluster stores them. Layer 0. The numbers are those of Kafka's protocol."""
+"""Access control lists and SCRAM credentials, as the cluster stores them. The numbers are those of Kafka's protocol."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The answer to "what stops if any one node stops now?", and its wording. Layer 0.
+"""The answer to "what stops if any one node stops now?", and its wording.
 
 `metadata.risks` computes the answer. The console has its own wording of each kind and remedy, in two languages.
 """

@@ -1,4 +1,4 @@
-"""The names of delayed delivery (docs/design/delayed-delivery.md). Layer 0.
+"""The names of delayed delivery (docs/design/delayed-delivery.md).
 
 A *schedule* is a topic whose records wait. The broker delivers each to the schedule's *target* when it is due.
 """

@@ -1,6 +1,6 @@
 """The bytes of a share-partition's stored state, and how a change applies to them (docs/design/share-groups.md).
 
-Layer 0, because both the leader and the coordinator need them. A *snapshot* is big-endian. Its head is
+It is here because both the leader and the coordinator need them. A *snapshot* is big-endian. Its head is
 `version i8 | start offset i64 | next offset i64 | unfinished records i32 | of them with a letter due i32 |
 leader epoch i32`, and version 1 adds `given up i64 | expired i64 | time of the last loss i64`. Ascending ranges follow:
 `first offset i64 | records i32 | state i8 | deliveries i16`. `coordinators/rules/shares/snapshot.py` gives the fields their meaning.

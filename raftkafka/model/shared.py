@@ -1,4 +1,4 @@
-"""Work that many requests need alike is done once, even if they run in slices side by side. Layer 0."""
+"""Work that many requests need alike is done once, even if they run in slices side by side."""
 
 from __future__ import annotations
 

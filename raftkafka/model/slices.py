@@ -1,4 +1,4 @@
-"""Yield points: where long work may pause, so that the event loop serves others in between. Layer 0.
+"""Yield points: where long work may pause, so that the event loop serves others in between.
 
 A yield point has an effect only in work that `broker.turns` runs. Everywhere else, such as in clients and in other
 threads, the code runs straight through. A function with yield points says "May pause." in its docstring.

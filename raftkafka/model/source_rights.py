@@ -1,4 +1,4 @@
-"""The ACLs and quotas of a link's source, with what it says of their origins (docs/design/links.md). Layer 0.
+"""The ACLs and quotas of a link's source, with what it says of their origins (docs/design/links.md).
 
 Only raftkafka names origins. `copies` are the rights that the source has copied from the asking cluster, and that no
 client has changed there. `inherited` are those that a promotion has made the source's, even if it has removed them since.

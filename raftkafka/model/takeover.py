@@ -1,6 +1,6 @@
 """What a controller and `rk cluster take-over-store` tell each other about a takeover of the object store.
 
-Layer 0. The command gives its *order* as a cluster-wide config, which survives a change of the controller. The controller
+The command gives its *order* as a cluster-wide config, which survives a change of the controller. The controller
 answers with a *standing* at the end of its problem with the claim, and deletes the config once it has carried it out.
 """
 

@@ -1,4 +1,4 @@
-"""Turns the bytes of a user's file into text. Layer 0.
+"""Turns the bytes of a user's file into text.
 
 `UnicodeDammit` follows a byte-order mark, or else takes UTF-8, or else ISO 8859-1, the encoding of Java's properties
 files. The last never fails, so the library consults no declaration and no optional detector. It also fits bytes that were

@@ -1,6 +1,6 @@
 """What the metadata knows of the object store: one head for each tiered partition, and who owns the objects.
 
-Layer 0. Invariant (O8): these values have a fixed size, however long the history is.
+Invariant (O8): these values have a fixed size, however long the history is.
 """
 
 from __future__ import annotations

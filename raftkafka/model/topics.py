@@ -1,7 +1,4 @@
-"""Topic names: the one place that decides what may become a directory on disk.
-
-Layer 0.
-"""
+"""Topic names: the one place that decides what may become a directory on disk."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The name of a user, which can have several spellings if it comes from a certificate. Layer 0."""
+"""The name of a user, which can have several spellings if it comes from a certificate."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Layer 5: the composition root - assembly, lifecycle, entry point."""
+"""The composition root - assembly, lifecycle, entry point."""

@@ -1,4 +1,4 @@
-"""The addresses that a node tells its clients and peers. Layer 5."""
+"""The addresses that a node tells its clients and peers."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """One node, put together once: every dependency enters here and in `node.parts`, and nowhere else.
 
-Layer 5. Nothing is started here; `lifecycle` does that, in order.
+Nothing is started here; `lifecycle` does that, in order.
 """
 
 from __future__ import annotations

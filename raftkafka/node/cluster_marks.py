@@ -1,4 +1,4 @@
-"""The *marks* that show, outside a node's directories, that the node has belonged to a cluster. Layer 5, no I/O.
+"""The *marks* that show, outside a node's directories, that the node has belonged to a cluster. No I/O.
 
 One mark is a hidden file beside the settings, and one is an object in the object store. Earlier releases read neither.
 Clusters may share a folder or an object store, so each name identifies one node.

@@ -1,6 +1,6 @@
 """Keeps the garbage collector from stalling the event loop, by freezing objects that survive a slow collection.
 
-Layer 5. A full collection visits every live object. Ten thousand partitions are half a million objects, which takes
+A full collection visits every live object. Ten thousand partitions are half a million objects, which takes
 0.2 s each time the process grows by a quarter. Its survivors are therefore frozen (`gc.freeze`). Reference counts
 still free frozen objects, so whatever comes and goes must break its own cycles (docs/design/event-loop.md). Invariant:
 a cycle that was overlooked cannot grow the heap without bound, because a heap that has doubled is collected as a whole.

@@ -1,6 +1,6 @@
 """Divides the descriptor limit, so that clients cannot take the descriptors that logs and replication need.
 
-Layer 5. Half are for the clients of all ports (`adapters/sockets/budget.py`), and three eighths for log files, which open on demand
+Half are for the clients of all ports (`adapters/sockets/budget.py`), and three eighths for log files, which open on demand
 (closed segments take at most two of those three). The rest is for Raft, connections between nodes, the reserve for
 handshakes and HTTP, and the interpreter. A setting that exceeds its share is lowered.
 """

@@ -1,6 +1,6 @@
 """A thread that speaks for the node while a disk blocks its event loop, and ends a stop that a hung disk holds up.
 
-Layer 5. Writes, renames and some syncs run on the event loop. If one blocks, the node falls silent, and the other nodes
+Writes, renames and some syncs run on the event loop. If one blocks, the node falls silent, and the other nodes
 take over as from a frozen process. Only a thread can then say why. It reads the loop's stack, so those calls cost
 nothing extra. See docs/design/recovery.md.
 """

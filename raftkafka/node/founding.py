@@ -1,4 +1,4 @@
-"""Lets a node found a cluster once. Layer 5.
+"""Lets a node found a cluster once.
 
 Empty directories look the same at a first start, and after a disk was not mounted or was wiped. So a node leaves marks
 elsewhere (`cluster_marks.py`). Invariant: a node that finds a mark helps to found a cluster only with a new value of

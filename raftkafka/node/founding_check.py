@@ -1,4 +1,4 @@
-"""Consults and writes the marks of a node's process, around its start (`founding.py` has the rule). Layer 5."""
+"""Consults and writes the marks of a node's process, around its start (`founding.py` has the rule)."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Establishes the history of a starting node, before Raft connects to any other node (docs/design/recovery.md).
 
-Layer 5, reads only. A log directory of an earlier release has no current history file, and Raft does not store its
+Reads only. A log directory of an earlier release has no current history file, and Raft does not store its
 commit index. The Raft files still show that most of their entries were committed.
 """
 

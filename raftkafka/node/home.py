@@ -1,4 +1,4 @@
-"""Tells whether a node's files have been copied or moved since its last start (O10). Layer 5.
+"""Tells whether a node's files have been copied or moved since its last start (O10).
 
 A file beside the Raft files records the node's *home*: its directory and its address. A copy takes the file along, and finds
 another home in it. Earlier releases ignore the file, and a node without one has not moved.

@@ -1,6 +1,6 @@
 """Starts, runs and stops a node.
 
-Layer 5. Start order: lock the directories, bind the listeners, start Raft, then register and open the logs. A port in
+Start order: lock the directories, bind the listeners, start Raft, then register and open the logs. A port in
 use is therefore reported before anything changes. The logs wait until the metadata shows a feature level that this release
 serves. A stop has the backup save a restore point, moves the leaderships away and then reverses this order.
 """

@@ -1,4 +1,4 @@
-"""Keeps brokers that expect to meet in ZooKeeper from founding a cluster each. Layer 5.
+"""Keeps brokers that expect to meet in ZooKeeper from founding a cluster each.
 
 A *lone* broker has `zookeeper.connect` and no voters. That is right for a single broker, so a start is refused only on
 signs of other brokers. Invariant: a node that already has a cluster is never refused, because its data must open.

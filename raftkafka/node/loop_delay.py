@@ -1,6 +1,6 @@
 """Measures how late a timer fires, which shows how long the event loop was blocked.
 
-Layer 5. Raft elections and failover share the loop with the data path, so check this figure first when either is slow.
+Raft elections and failover share the loop with the data path, so check this figure first when either is slow.
 """
 
 from __future__ import annotations

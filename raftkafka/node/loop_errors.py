@@ -1,4 +1,4 @@
-"""What a node does with an error that its event loop reports. Layer 5."""
+"""What a node does with an error that its event loop reports."""
 
 from __future__ import annotations
 

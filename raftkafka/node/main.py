@@ -1,6 +1,6 @@
 """Runs one node in the foreground, as under systemd: settings, logging, event loop, signals and exit code.
 
-Layer 5. A problem that an operator can fix (a wrong setting, a port in use, a damaged journal) produces clear lines on
+A problem that an operator can fix (a wrong setting, a port in use, a damaged journal) produces clear lines on
 stderr, never a traceback. The exit code is 78 if the settings must be edited, so that systemd does not restart the
 node, and otherwise 1.
 """

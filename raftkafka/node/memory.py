@@ -1,6 +1,6 @@
 """Divides the memory limit of the node's control group, so that busy clients do not get the node killed.
 
-Layer 5. A limit only lowers the defaults, and never a budget that the settings name. What remains is for the
+A limit only lowers the defaults, and never a budget that the settings name. What remains is for the
 interpreter, the metadata and the page cache, which counts towards the limit too.
 """
 

@@ -1,6 +1,6 @@
 """Waits until the names that a node listens on lead to this machine.
 
-Layer 5. The name of a pod enters the cluster's DNS some time after the pod has started, and may have its previous
+The name of a pod enters the cluster's DNS some time after the pod has started, and may have its previous
 address until then. A single node with a name other than its machine's does not wait: that is probably a typing error.
 """
 

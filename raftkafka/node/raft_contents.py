@@ -1,6 +1,6 @@
 """Reads the latest metadata and voter set from the Raft files of a stopped node.
 
-Layer 5, reads only. Uncommitted entries are included, so the newest of several copies contains every decision.
+Reads only. Uncommitted entries are included, so the newest of several copies contains every decision.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Locates a node's Raft files in its directories, and refuses to recreate them next to the logs of a cluster.
 
-Layer 5, reads only. A vote is tied to the Raft files that recorded it (docs/design/raft.md), so a node with new files
+Reads only. A vote is tied to the Raft files that recorded it (docs/design/raft.md), so a node with new files
 has lost its vote. Invariants: a voter creates new Raft files only if its log directories have never belonged to a
 cluster; if two directories have Raft files, their contents decide, never the order of `log.dirs`.
 """

@@ -1,6 +1,6 @@
 """Checks the Raft files of a starting node, and replaces damaged ones with the other voters' (docs/design/recovery.md).
 
-Layer 5. Invariants: files are set aside only while a majority of the voters runs without them; their vote ends before
+Invariants: files are set aside only while a majority of the voters runs without them; their vote ends before
 the first file moves; a start that is refused has changed no file.
 """
 

@@ -1,6 +1,6 @@
 """Decides whether a failed start can succeed later with the same settings.
 
-Layer 5. A port or directory can become free, a disk can be mounted and an address can be assigned, so systemd may
+A port or directory can become free, a disk can be mounted and an address can be assigned, so systemd may
 retry. A directory that belongs to another broker or cluster is a permanent error.
 """
 

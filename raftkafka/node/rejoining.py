@@ -1,6 +1,6 @@
 """Tracks whether a node that has started has taken its place again, so that the next node may be restarted.
 
-Layer 5. The node has its place once it has its vote, if it is meant to have one, and has been in the ISR of all its
+The node has its place once it has its vote, if it is meant to have one, and has been in the ISR of all its
 partitions at one time. Later lag does not count, but a fence starts the wait again. A background task does the work in
 slices and only while something is missing, so a probe reads one attribute.
 

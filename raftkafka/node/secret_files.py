@@ -1,4 +1,4 @@
-"""Reads the secrets that settings name. Layer 5."""
+"""Reads the secrets that settings name."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Could this node open the directories that the settings of its next start name? Layer 5.
+"""Could this node open the directories that the settings of its next start name?
 
 Invariant: only a certain failure, or a start without any of the node's data, is reported. A node starts as long as one log
 directory and its Raft directory work.

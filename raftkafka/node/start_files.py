@@ -1,6 +1,6 @@
 """Could this node start again from its settings file, certificates and secrets, and would the others accept it?
 
-Layer 5. The running node reads the files itself, because only it has the user and the mounts of the service.
+The running node reads the files itself, because only it has the user and the mounts of the service.
 """
 
 from __future__ import annotations

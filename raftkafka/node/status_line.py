@@ -1,4 +1,4 @@
-"""One line about a running node, as `systemctl status` shows it. Layer 5."""
+"""One line about a running node, as `systemctl status` shows it."""
 
 from __future__ import annotations
 

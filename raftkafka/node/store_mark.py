@@ -1,4 +1,4 @@
-"""Looks for a node's mark in the object store before the node may found a cluster, and writes it afterwards. Layer 5.
+"""Looks for a node's mark in the object store before the node may found a cluster, and writes it afterwards.
 
 A node imports this module only if it uses a store. Invariants: a node whose only possible mark is in a store that does not
 answer founds no cluster until it answers; and a node writes no mark where another cluster owns its objects.

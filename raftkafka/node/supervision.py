@@ -1,6 +1,6 @@
 """Reports a node's readiness, status, liveness and shutdown to systemd.
 
-Layer 5. Ready means that the listeners are open and Raft is running, not that there is a quorum; otherwise systemd
+Ready means that the listeners are open and Raft is running, not that there is a quorum; otherwise systemd
 would kill the first of three nodes while it waits for the others. The status line and `/health/ready` show what the
 node is waiting for. Watchdog pings come from the loop that serves clients, so a stuck loop causes a restart, unless
 it waits for a disk. See docs/design/tooling.md.

@@ -1,4 +1,4 @@
-"""Refuses a start with settings that admit more than they did in release 0.2.0, or lack a needed store. Layer 5, reads only.
+"""Refuses a start with settings that admit more than they did in release 0.2.0, or lack a needed store. Reads only.
 
 The metadata tells what ran before: the feature level is that of the cluster's release, and a broker's registration has
 the levels of the release that it last ran. A refused node does not register, so the next start is refused as well, and

@@ -1,4 +1,4 @@
-"""Names ACLs and the entities of quotas in output. Layer 5, pure."""
+"""Names ACLs and the entities of quotas in output. Pure."""
 
 from __future__ import annotations
 

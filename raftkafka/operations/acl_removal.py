@@ -1,4 +1,4 @@
-"""Finds the removals of ACLs that would give access by accident. Layer 5, pure."""
+"""Finds the removals of ACLs that would give access by accident. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Creates the admin clients of commands, with the options of a user or with the login of a local node. Layer 5."""
+"""Creates the admin clients of commands, with the options of a user or with the login of a local node."""
 
 from __future__ import annotations
 

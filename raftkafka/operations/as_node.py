@@ -1,4 +1,4 @@
-"""Logs in as the first super user with the cluster secret of a node, because that user has no password yet. Layer 5."""
+"""Logs in as the first super user with the cluster secret of a node, because that user has no password yet."""
 
 from __future__ import annotations
 

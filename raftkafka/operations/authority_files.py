@@ -1,4 +1,4 @@
-"""The files of a certificate authority: `ca.pem`, which every client needs, and the secret `ca-key.pem`. Layer 5.
+"""The files of a certificate authority: `ca.pem`, which every client needs, and the secret `ca-key.pem`.
 
 Invariant: neither file is ever replaced, and an authority is created only in a directory that shows no trace of one.
 """

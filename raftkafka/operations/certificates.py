@@ -1,4 +1,4 @@
-"""Issues a certificate into the directory of a private CA, for `rk certs`, `rk lint` and `rk up`. Layer 5."""
+"""Issues a certificate into the directory of a private CA, for `rk certs`, `rk lint` and `rk up`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The environment variables that choose a cluster, for `rk` and for tasks alike. Layer 5.
+"""The environment variables that choose a cluster, for `rk` and for tasks alike.
 
 Every command imports this module, so it imports the readers of files only when it needs them.
 """

@@ -1,4 +1,4 @@
-"""Writes files that may hold secrets, so that a crash leaves the old or the new content. Layer 5."""
+"""Writes files that may hold secrets, so that a crash leaves the old or the new content."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Stores profiles: a user's names for clusters. Layer 5.
+"""Stores profiles: a user's names for clusters.
 
 A profile is one JSON file with the values of --bootstrap-server and --command-config. It names the properties file and
 copies nothing from it, so it holds no password, and follows every change of that file.

@@ -1,1 +1,1 @@
-"""Layer 1: Protocols for the outside world. Adapters and the simulator implement them."""
+"""Protocols for the outside world. Adapters and the simulator implement them."""

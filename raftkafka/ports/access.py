@@ -1,4 +1,4 @@
-"""The identity of HTTP callers, which the listener establishes and the console uses. Layer 1, pure."""
+"""The identity of HTTP callers, which the listener establishes and the console uses. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The node's own broker as one HTTP caller may see it. Layer 1, pure.
+"""The node's own broker as one HTTP caller may see it. Pure.
 
 This and the caller's clients are all that the console knows of the cluster. The broker judges every call by the caller's
 current rights.

@@ -1,7 +1,4 @@
-"""Wall-clock time. Durations and deadlines come from the event loop's own clock, never from here.
-
-Layer 1.
-"""
+"""Wall-clock time. Durations and deadlines come from the event loop's own clock, never from here."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The node's interface to Raft: propose a command and receive the result of applying it.
-
-Layer 1.
-"""
+"""The node's interface to Raft: propose a command and receive the result of applying it."""
 
 from __future__ import annotations
 

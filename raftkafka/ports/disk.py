@@ -1,6 +1,6 @@
 """The interface to the disk. The real and the simulated disk implement these Protocols.
 
-Layer 1. Paths are absolute strings. Synchronous calls touch only the page cache or a directory entry, and may run on
+Paths are absolute strings. Synchronous calls touch only the page cache or a directory entry, and may run on
 the event loop. Calls that may wait for a device (syncs, cold reads) are `async` and run off the loop. A failure raises
 `StorageError`, a full disk `DiskFullError`, and a failed sync `SyncFailedError`.
 """

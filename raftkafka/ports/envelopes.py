@@ -1,4 +1,4 @@
-"""The encoding of requests and responses inside an Envelope. Layer 1."""
+"""The encoding of requests and responses inside an Envelope."""
 
 from __future__ import annotations
 

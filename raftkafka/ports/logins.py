@@ -1,4 +1,4 @@
-"""The interface through which a listener's connections authenticate clients. Layer 1, pure."""
+"""The interface through which a listener's connections authenticate clients. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The interface to the files from which a node starts, implemented by `node.start_files.StartFiles`. Layer 1."""
+"""The interface to the files from which a node starts, implemented by `node.start_files.StartFiles`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The interface to an object store. Layer 1.
+"""The interface to an object store.
 
 Names are relative to the store's URL, with `/` between their parts. Every call ends within a bounded time, and a failure
 raises `StoreError`. A write that has failed may still take effect, also much later.

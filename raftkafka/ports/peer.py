@@ -1,7 +1,4 @@
-"""Requests from this node to other nodes: replica fetches, and everything meant for the controller.
-
-Layer 1.
-"""
+"""Requests from this node to other nodes: replica fetches, and everything meant for the controller."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The interface to the metrics: `Probe` receives events, and `BrokerStatistics` is read at scrape time.
-
-Layer 1.
-"""
+"""The interface to the metrics: `Probe` receives events, and `BrokerStatistics` is read at scrape time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A schema registry as the broker sees it, and the rights of its callers. Layer 1, pure."""
+"""A schema registry as the broker sees it, and the rights of its callers. Pure."""
 
 from __future__ import annotations
 

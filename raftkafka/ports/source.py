@@ -1,6 +1,6 @@
 """Another cluster, as a link reads it through Kafka's protocol.
 
-Layer 1. No method changes that cluster. Each makes one attempt, and raises ApiError if it fails as a whole. A failure
+No method changes that cluster. Each makes one attempt, and raises ApiError if it fails as a whole. A failure
 that concerns one topic, partition or group is an `ApiError` in its place in the result.
 """
 

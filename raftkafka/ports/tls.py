@@ -1,4 +1,4 @@
-"""The interface to a listener's TLS, implemented by `adapters.tls.listener.ListenerTls`. Layer 1."""
+"""The interface to a listener's TLS, implemented by `adapters.tls.listener.ListenerTls`."""
 
 from __future__ import annotations
 

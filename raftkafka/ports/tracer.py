@@ -1,6 +1,6 @@
 """The interface to tracing, which records the steps of a request and their durations.
 
-Layer 1. Tracing is off by default and then costs nothing: its wrappers around the dispatch, the controller's queue and
+Tracing is off by default and then costs nothing: its wrappers around the dispatch, the controller's queue and
 the producer (`handlers.requests.tracing`, `client.tracing`) are not installed. Span and attribute names follow OpenTelemetry's
 semantic conventions where they exist.
 """

@@ -1,6 +1,6 @@
 """The interfaces between the ZooKeeper listener and the service behind it.
 
-Layer 1. Both run on one loop and call each other directly. The service delivers a reply or event while the tree is in
+Both run on one loop and call each other directly. The service delivers a reply or event while the tree is in
 the corresponding state, so a client sees both in the order of the changes.
 """
 

@@ -1,1 +1,1 @@
-"""Layer 1: record batch v2 - header, CRC32C, building and iterating. Pure."""
+"""Record batch v2 - header, CRC32C, building and iterating. Pure."""

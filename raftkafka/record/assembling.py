@@ -1,4 +1,4 @@
-"""Builds a batch from encoded records that keep their offsets. Layer 1, pure."""
+"""Builds a batch from encoded records that keep their offsets. Pure."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The gzip, snappy, lz4 and zstd formats of record batches. Writes the Java client's formats and also reads variants.
 
-Layer 1, pure. The algorithms come from zlib and from cramjam, which is imported on first use. Every decompressor takes
+Pure. The algorithms come from zlib and from cramjam, which is imported on first use. Every decompressor takes
 an output limit and never produces more, as a guard against decompression bombs. That does not limit its time, because
 empty blocks, members and chunks yield nothing. The decompressors that are slow on those call `between` as they go.
 

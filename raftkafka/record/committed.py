@@ -1,6 +1,6 @@
 """Removes aborted records from batches, for consumers that cannot filter them.
 
-Layer 1, pure. An aborted batch becomes an empty batch, so the consumer's position still advances.
+Pure. An aborted batch becomes an empty batch, so the consumer's position still advances.
 """
 
 from __future__ import annotations

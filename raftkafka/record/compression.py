@@ -1,6 +1,6 @@
 """Compresses and decompresses record sections, and maps codec names to numbers.
 
-Layer 1, pure. The formats come from `codecs`. Invariant: neither the result nor an intermediate buffer exceeds the
+Pure. The formats come from `codecs`. Invariant: neither the result nor an intermediate buffer exceeds the
 caller's limit (decompression bombs).
 """
 

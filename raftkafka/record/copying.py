@@ -1,6 +1,6 @@
 """Prepares batches from another cluster for a log here, and compares them with those that the log has.
 
-Layer 1, pure. Invariant (L1): only the leader epoch changes, which the checksum does not cover.
+Pure. Invariant (L1): only the leader epoch changes, which the checksum does not cover.
 """
 
 from __future__ import annotations

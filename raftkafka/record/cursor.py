@@ -1,6 +1,6 @@
 """Reads fetched batches in *portions*: a bounded number of records, whatever the size of their batch.
 
-Layer 1, pure; may pause. Invariants: only the records of a portion become objects, and consecutive portions have every
+Pure; may pause. Invariants: only the records of a portion become objects, and consecutive portions have every
 record from the cursor's first offset on, once and in order.
 """
 

@@ -1,6 +1,6 @@
 """Cuts records out of a batch, as a batch of their own.
 
-Layer 1, pure; may pause. An excerpt has the form that compaction gives a batch: it keeps the header's offsets, times and
+Pure; may pause. An excerpt has the form that compaction gives a batch: it keeps the header's offsets, times and
 producer, and its records are copied byte for byte. It is not compressed.
 """
 

@@ -1,6 +1,6 @@
 """Splits the records of a Fetch response into verified batches.
 
-Layer 1, pure. A log may still hold messages in formats 0 and 1 (`message.format.version` below 0.11). Our nodes store format 2
+Pure. A log may still hold messages in formats 0 and 1 (`message.format.version` below 0.11). Our nodes store format 2
 only, so these are converted, with the same offsets, timestamps and codec.
 """
 

@@ -1,6 +1,6 @@
 """Record batch v2: the 61 bytes before the records, and what a broker may do with them.
 
-Layer 1, pure. The layout is Kafka's (https://kafka.apache.org/documentation/#recordbatch), big-endian:
+Pure. The layout is Kafka's (https://kafka.apache.org/documentation/#recordbatch), big-endian:
 
     0 base_offset i64 | 8 batch_length i32 | 12 partition_leader_epoch i32 | 16 magic i8 = 2 | 17 crc u32
     21 attributes i16 | 23 last_offset_delta i32 | 27 base_timestamp i64 | 35 max_timestamp i64

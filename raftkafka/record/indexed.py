@@ -1,6 +1,6 @@
 """Finds a record in a batch of any size, without making objects of the records before it.
 
-Layer 1, pure; may pause. As in `walk`, a batch that has a record for each of its offsets is numbered by position.
+Pure; may pause. As in `walk`, a batch that has a record for each of its offsets is numbered by position.
 The functions raise IndexError or ValueError for malformed records.
 """
 

@@ -1,6 +1,6 @@
 """Decodes one record that is too large for one step, because of its bytes or of the number of its headers.
 
-Layer 1, pure; may pause. It reads what `walk` reads, and raises IndexError or ValueError for a malformed record.
+Pure; may pause. It reads what `walk` reads, and raises IndexError or ValueError for a malformed record.
 """
 
 from __future__ import annotations

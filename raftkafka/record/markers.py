@@ -1,6 +1,6 @@
 """Transaction markers: control batches, each of which ends the open transaction of one producer in one partition.
 
-Layer 1, pure. A marker is one uncompressed record. Key: int16 version 0, int16 type (0 abort, 1 commit). Value: int16 version 0, int32 epoch of
+Pure. A marker is one uncompressed record. Key: int16 version 0, int16 type (0 abort, 1 commit). Value: int16 version 0, int32 epoch of
 the transaction coordinator.
 """
 

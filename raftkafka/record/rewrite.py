@@ -1,6 +1,6 @@
 """Rewrites a batch without the records that compaction removes.
 
-Layer 1, pure. The base offset, last offset, epoch and producer of a batch never change. This preserves offsets,
+Pure. The base offset, last offset, epoch and producer of a batch never change. This preserves offsets,
 truncation by epoch and producer state (Kafka's `MemoryRecords.filterTo`). Remaining records are copied byte for byte,
 unless the batch gets a delete horizon. The horizon replaces the base timestamp (KIP-534), so the time deltas are
 recomputed.

@@ -1,6 +1,6 @@
 """The smaller forms of a record that the broker copies to another topic, and that is too large for it.
 
-Layer 1, pure. Invariant: a reader needs no codec but the one that the record's writer chose, or gzip, which all clients have.
+Pure. Invariant: a reader needs no codec but the one that the record's writer chose, or gzip, which all clients have.
 """
 
 from __future__ import annotations

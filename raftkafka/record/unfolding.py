@@ -1,6 +1,6 @@
 """Decompresses a record section without a long hold of the event loop or of the GIL.
 
-Layer 1, pure. A section is *light* if that takes about a millisecond. Any other is written into a lazy buffer, because
+Pure. A section is *light* if that takes about a millisecond. Any other is written into a lazy buffer, because
 clearing, joining or copying 64 MiB would hold the GIL, also in a thread.
 """
 

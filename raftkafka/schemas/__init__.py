@@ -1,1 +1,1 @@
-"""Layer 4: Avro, Protobuf and JSON Schema, and the decoder of records. The formats' libraries run in child processes."""
+"""Avro, Protobuf and JSON Schema, and the decoder of records. The formats' libraries run in child processes."""

@@ -1,4 +1,4 @@
-"""A cache that is bounded in bytes and drops the least recently used entry first. Layer 4."""
+"""A cache that is bounded in bytes and drops the least recently used entry first."""
 
 from __future__ import annotations
 

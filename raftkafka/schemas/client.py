@@ -1,4 +1,4 @@
-"""Calls a schema registry's REST API. Layer 4."""
+"""Calls a schema registry's REST API."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The one decoder of keys, values and headers, for display, search, filters and export. Layer 4."""
+"""The one decoder of keys, values and headers, for display, search, filters and export."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The JSON documents of requests and stored records, and the check of their types. Layer 4.
+"""The JSON documents of requests and stored records, and the check of their types.
 
 A shape is a type, `[shape]` for an array, `{str: shape}` for a map, or `{name: shape}` for an object. A name that ends in "!" is required.
 """

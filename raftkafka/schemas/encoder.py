@@ -1,4 +1,4 @@
-"""Turns JSON into keys or values in Confluent's wire format, as the inverse of `schemas.decoder`. Layer 4."""
+"""Turns JSON into keys or values in Confluent's wire format, as the inverse of `schemas.decoder`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The error codes of Confluent's REST API. Layer 4."""
+"""The error codes of Confluent's REST API."""
 
 from __future__ import annotations
 

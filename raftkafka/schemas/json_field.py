@@ -1,4 +1,4 @@
-"""The condition that a field of a JSON value exists or has a value: `customer.id = 7`, `$.items[0].sku`. Layer 4, pure.
+"""The condition that a field of a JSON value exists or has a value: `customer.id = 7`, `$.items[0].sku`. Pure.
 
 Steps are separated by dots, as in JSONPath, with `[0]` for an element and `["a.b"]` for a name with dots. A list stands for each of
 its elements too, with or without `[*]`.

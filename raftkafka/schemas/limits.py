@@ -1,4 +1,4 @@
-"""The limits of a schema with its references. `sandbox` and `worker` state those of time and memory. Layer 4."""
+"""The limits of a schema with its references. `sandbox` and `worker` state those of time and memory."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""Reads the lists of a schema registry page by page. Layer 4.
+"""Reads the lists of a schema registry page by page.
 
 Registries differ: one caps the size of a page, one ignores the paging, and one knows no contexts. Invariant: a list is
 complete, or reading it raises an error.

@@ -1,4 +1,4 @@
-"""How the JSON of a Protobuf record names its message. Layer 4, pure."""
+"""How the JSON of a Protobuf record names its message. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The registry's questions about schemas. The sandbox answers them, and recent answers are remembered. Layer 4."""
+"""The registry's questions about schemas. The sandbox answers them, and recent answers are remembered."""
 
 from __future__ import annotations
 

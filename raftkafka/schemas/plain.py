@@ -1,4 +1,4 @@
-"""Reads bytes that need no schema: text and JSON. Layer 4.
+"""Reads bytes that need no schema: text and JSON.
 
 JSON is validated but not rebuilt, so it keeps its layout, the digits of its numbers and duplicate keys.
 """

@@ -1,4 +1,4 @@
-"""Registers a schema for `rk` and the console, and turns a registry's objections into sentences. Layer 4."""
+"""Registers a schema for `rk` and the console, and turns a registry's objections into sentences."""
 
 from __future__ import annotations
 

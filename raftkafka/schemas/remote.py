@@ -1,4 +1,4 @@
-"""Another schema registry, which the operator has named; implements `ports.registry.Registry`. Layer 4."""
+"""Another schema registry, which the operator has named; implements `ports.registry.Registry`."""
 
 from __future__ import annotations
 

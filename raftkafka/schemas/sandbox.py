@@ -1,4 +1,4 @@
-"""Runs the formats' libraries in child processes, under limits of time and memory. Layer 4.
+"""Runs the formats' libraries in child processes, under limits of time and memory.
 
 Each child has a thread that starts it, talks to it and reaps it. So no event loop waits for a child, and a cancelled
 caller cannot interrupt an exchange. A slow task that keeps others waiting is ended, and starts again in a second child.

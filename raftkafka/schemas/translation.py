@@ -1,4 +1,4 @@
-"""Passes many records through a task of `formats.records`, in batches. Layer 4."""
+"""Passes many records through a task of `formats.records`, in batches."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reaches a schema registry over HTTP, with the retries of `client/http_retries.py`. Layer 4.
+"""Reaches a schema registry over HTTP, with the retries of `client/http_retries.py`.
 
 Invariants: the login goes only to the given URLs, because no redirect is followed. A request that changes something is
 repeated only if the registry cannot have carried it out.

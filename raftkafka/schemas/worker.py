@@ -1,4 +1,4 @@
-"""The program of a sandbox's child process, and its messages. Layer 4.
+"""The program of a sandbox's child process, and its messages.
 
 A request is `[task, arguments]`. An answer is `[0, result]` or `[code, message]`, where the code of a LimitError is None.
 A byte other than zero before an answer says that the task is slow.

@@ -1,1 +1,1 @@
-"""Layer 1: authentication and authorization, without I/O."""
+"""Authentication and authorization, without I/O."""

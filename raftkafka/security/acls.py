@@ -1,4 +1,4 @@
-"""Evaluates Kafka's access control lists. Layer 1, pure.
+"""Evaluates Kafka's access control lists. Pure.
 
 The order of evaluation is that of Kafka's standard authorizer: super users, then any DENY that matches, then any ALLOW,
 then `allow.everyone.if.no.acl.found` for resources without a matching ACL. A decision reads only the ACLs that name the

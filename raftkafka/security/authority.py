@@ -1,4 +1,4 @@
-"""A cluster's own certificate authority and the certificates that it issues. Layer 1: it generates keys and validity
+"""A cluster's own certificate authority and the certificates that it issues. It generates keys and validity
 periods, but writes no files.
 
 Keys are on the curve P-256, which costs a broker a fraction of what RSA does, and which every client library knows.

@@ -1,4 +1,4 @@
-"""The user that a client's certificate stands for. Layer 1, pure.
+"""The user that a client's certificate stands for. Pure.
 
 Invariant: every spelling of the user comes from this certificate's own subject, and from one mapping rule or DEFAULT.
 """

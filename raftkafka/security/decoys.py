@@ -1,4 +1,4 @@
-"""Stand-in credentials for unknown users, so that a login does not tell who exists. Layer 1, pure.
+"""Stand-in credentials for unknown users, so that a login does not tell who exists. Pure.
 
 Tools differ in the length and alphabet of their salts, and operators choose mechanisms and iteration counts. An unknown
 name therefore gets the *profile* of some real users, and common profiles are drawn more often. Invariant: a decoy

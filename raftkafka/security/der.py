@@ -1,4 +1,4 @@
-"""Reads the ASN.1 structure of keystores. Layer 1, pure.
+"""Reads the ASN.1 structure of keystores. Pure.
 
 Some tools write PKCS #12 in BER, so indefinite lengths and strings in several pieces are read too.
 """

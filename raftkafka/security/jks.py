@@ -1,4 +1,4 @@
-"""Reads Java keystores in the legacy formats JKS and JCEKS. Layer 1, pure.
+"""Reads Java keystores in the legacy formats JKS and JCEKS. Pure.
 
 There is no maintained library for these formats. They protect keys weakly, so they are read and never written.
 """

@@ -1,4 +1,4 @@
-"""The public keys of a token issuer: a JSON Web Key Set (RFC 7517). Layer 1, pure.
+"""The public keys of a token issuer: a JSON Web Key Set (RFC 7517). Pure.
 
 Keys are chosen as in Kafka. Invariant: a signature is checked only with a public key of the type and curve that its
 algorithm needs. Unsigned tokens and tokens signed with a shared secret could be forged, so no key fits them.

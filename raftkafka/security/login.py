@@ -1,4 +1,4 @@
-"""The state of one client's login, on any port. Layer 1, pure: the time is an argument, in seconds of a steady clock.
+"""The state of one client's login, on any port. Pure: the time is an argument, in seconds of a steady clock.
 
     OUT --begin--> EXCHANGING --check--> CHECKING --complete--> IN --begin--> EXCHANGING ...
                        ^----challenge-------'

@@ -1,4 +1,4 @@
-"""Finds the keys and certificates in PEM text, however an editor or a script has saved it. Layer 1, pure.
+"""Finds the keys and certificates in PEM text, however an editor or a script has saved it. Pure.
 
 Text outside the BEGIN and END lines is a comment in any encoding. Invariant: a key or certificate is read whole or the
 text is refused. A damaged one is never skipped.

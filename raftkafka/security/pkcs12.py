@@ -1,4 +1,4 @@
-"""Reads the entries of a PKCS #12 store (RFC 7292). Layer 1, pure.
+"""Reads the entries of a PKCS #12 store (RFC 7292). Pure.
 
 The certificate library reads a whole file with one password and returns one key. Java's stores may have several keys,
 each with a password of its own. This module therefore takes the file apart, and the library decrypts the pieces.

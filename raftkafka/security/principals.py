@@ -1,4 +1,4 @@
-"""`ssl.principal.mapping.rules`: from the name in a certificate to a user. Layer 1, pure.
+"""`ssl.principal.mapping.rules`: from the name in a certificate to a user. Pure.
 
 `RULE:pattern/replacement/[L|U]` and `DEFAULT`, with commas between; the first one that matches decides (KIP-371).
 Patterns and replacements are Java's. A rule that cannot be read that way is still accepted in Python's syntax, which

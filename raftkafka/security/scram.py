@@ -1,4 +1,4 @@
-"""SCRAM logins (RFC 5802, RFC 7677): both ends of the exchange. Layer 1, sans-IO.
+"""SCRAM logins (RFC 5802, RFC 7677): both ends of the exchange. Sans-IO.
 
 The broker stores no password: `ScramCredential` can verify one, but cannot be used to log in. Invariants: a refused
 login looks the same for an unknown user and for a wrong password; nonces and salts are arguments.

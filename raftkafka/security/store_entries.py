@@ -1,4 +1,4 @@
-"""What keystores of all formats hold, and the calls to the certificate library that read it. Layer 1, pure."""
+"""What keystores of all formats hold, and the calls to the certificate library that read it. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keys and certificates from the stores that Kafka's users have: PEM, DER, PKCS #12, JKS and JCEKS. Layer 1, pure.
+"""Keys and certificates from the stores that Kafka's users have: PEM, DER, PKCS #12, JKS and JCEKS. Pure.
 
 The content decides, not the name of the file or `ssl.keystore.type`: keytool writes PKCS #12 into files called .jks
 since Java 9. Functions raise ConfigurationError with a message that begins with `source`.

@@ -1,4 +1,4 @@
-"""Checks the signature and the claims of an OAUTHBEARER token, a signed JWT (RFC 7519, KIP-768). Layer 1, pure.
+"""Checks the signature and the claims of an OAUTHBEARER token, a signed JWT (RFC 7519, KIP-768). Pure.
 
 The rules are those of Kafka's brokers. Invariant: no error repeats a part of the token.
 """

@@ -1,4 +1,4 @@
-"""Recognizes names that matched no client in release 0.2.0 and match now. Layer 1, pure.
+"""Recognizes names that matched no client in release 0.2.0 and match now. Pure.
 
 That release compared hosts and users as strings, and wrote them differently from Java.
 """

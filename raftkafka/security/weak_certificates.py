@@ -1,4 +1,4 @@
-"""Says in plain words why OpenSSL finds a certificate too weak, and what to change. Layer 1, pure."""
+"""Says in plain words why OpenSSL finds a certificate too weak, and what to change. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The subject of a certificate as text (RFC 2253). Layer 1, pure.
+"""The subject of a certificate as text (RFC 2253). Pure.
 
 Kafka names a certificate's user with Java's `X500Principal.getName()`. Stored ACLs can hold two more spellings of the
 same subject: that of older Java releases, and that of raftkafka 0.2.0. The subject is read from DER here, because the

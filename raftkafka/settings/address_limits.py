@@ -1,4 +1,4 @@
-"""Parses `max.connections.per.ip.overrides`. Layer 0."""
+"""Parses `max.connections.per.ip.overrides`."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Says within an endpoint that the bucket's name belongs into its host name.
 
-Layer 0. The source of a backup has an endpoint, but no field for `object.store.virtual.hosted`.
+The source of a backup has an endpoint, but no field for `object.store.virtual.hosted`.
 """
 
 from __future__ import annotations

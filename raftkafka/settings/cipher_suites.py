@@ -1,4 +1,4 @@
-"""The meaning of `ssl.cipher.suites`: translates the standard (IANA) names that Java uses to OpenSSL's. Layer 0.
+"""The meaning of `ssl.cipher.suites`: translates the standard (IANA) names that Java uses to OpenSSL's.
 
 As in Java, a list of standard names is complete: a version of TLS without a suite in the list is off. OpenSSL's own
 names and expressions describe TLS 1.2 only, so a list that has them limits TLS 1.3 only if it names a suite of TLS 1.3.

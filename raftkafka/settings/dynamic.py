@@ -1,6 +1,6 @@
 """Settings that may change while a node runs, for one broker or for all of them (KIP-226).
 
-Layer 0. The values live in the metadata and override each node's file. A key's row says whether it is dynamic.
+The values live in the metadata and override each node's file. A key's row says whether it is dynamic.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Kafka's remaining keys. They are accepted so that a file written for Kafka starts a node.
 
-Layer 0. Each produces a note that explains why it has no effect.
+Each produces a note that explains why it has no effect.
 """
 
 from __future__ import annotations

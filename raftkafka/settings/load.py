@@ -1,6 +1,6 @@
 """From a `server.properties` to `Settings`: the only reader of that file.
 
-Layer 0. A node never starts on a guess: an unknown key, a malformed value or a contradiction is a `ConfigurationError` that
+A node never starts on a guess: an unknown key, a malformed value or a contradiction is a `ConfigurationError` that
 names file and line. Kafka only warns of unknown keys; here a typing error must not silently leave a default in force.
 """
 

@@ -1,6 +1,6 @@
 """From the text of one value to a typed value. Every parser raises `ValueError` with a sentence about what is wrong.
 
-Layer 0. The caller puts file, line and key in front of the sentence.
+The caller puts file, line and key in front of the sentence.
 """
 
 from __future__ import annotations

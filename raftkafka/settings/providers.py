@@ -1,6 +1,6 @@
 """Replaces `${provider:path:key}` in values, as Kafka's file, directory and environment providers do (KIP-421, KIP-993).
 
-Layer 0. Invariant: a placeholder never becomes a value. Kafka keeps the text of one that it cannot resolve, which
+Invariant: a placeholder never becomes a value. Kafka keeps the text of one that it cannot resolve, which
 makes that text a valid password. Messages name the placeholder, never what it stands for.
 """
 

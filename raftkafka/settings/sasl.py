@@ -1,4 +1,4 @@
-"""How clients log in at one listener, in Kafka's keys. Layer 0."""
+"""How clients log in at one listener, in Kafka's keys."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What happens to each of Kafka's security keys: one row per key. Layer 0.
+"""What happens to each of Kafka's security keys: one row per key.
 
 Invariant: a security setting is applied, or stops the start, or gets a message that says why it has no effect.
 `lookup` reads only the forms that a row allows, and `unread` accounts for all other lines of the file.

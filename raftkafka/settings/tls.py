@@ -1,4 +1,4 @@
-"""TLS of one listener, or of a client, in Kafka's keys. Layer 0."""
+"""TLS of one listener, or of a client, in Kafka's keys."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Rules that involve several settings.
 
-Layer 0. `faults` finds unworkable or unsafe combinations, `validate` rejects them, and `advise` reports valid but
+`faults` finds unworkable or unsafe combinations, `validate` rejects them, and `advise` reports valid but
 surprising ones. They are pure, so that settings built in code (tests, embedding) are held to the same rules as those
 from a file.
 """

@@ -1,6 +1,6 @@
 """The settings of a node, parsed once into one frozen value. Keys in `server.properties` are named beside each field.
 
-Layer 0. Defaults are Kafka's unless a comment says why not.
+Defaults are Kafka's unless a comment says why not.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Layer 2: partition logs on a disk seen only through `ports.disk`, and the rules of their replication (`replica`)."""
+"""Partition logs on a disk seen only through `ports.disk`, and the rules of their replication (`replica`)."""

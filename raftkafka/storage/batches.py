@@ -1,6 +1,6 @@
 """Iterates over batches that were read from disk and may be damaged.
 
-Layer 2, pure. `runs` verifies the batches that are served.
+Pure. `runs` verifies the batches that are served.
 """
 
 from __future__ import annotations

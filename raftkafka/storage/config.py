@@ -1,7 +1,4 @@
-"""The settings of a log: the broker's defaults, overridden by the topic's configuration.
-
-Layer 2.
-"""
+"""The settings of a log: the broker's defaults, overridden by the topic's configuration."""
 
 from __future__ import annotations
 

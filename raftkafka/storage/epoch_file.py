@@ -1,6 +1,6 @@
 """The `leader-epoch-checkpoint` file of one log. From feature level 14 on, the state file has the epochs instead.
 
-Layer 2. A new file is written beside the old one, included in the log's next group sync and then renamed. Leader
+A new file is written beside the old one, included in the log's next group sync and then renamed. Leader
 changes, which affect many partitions at once, therefore need no sync on the event loop. Invariant: the recovery point
 does not pass `unsaved_from` until the later epochs are durable. Recovery rebuilds the epochs after the recovery point
 from the batches.

@@ -1,6 +1,6 @@
 """The log of one partition: opens, syncs and closes it, and joins its parts.
 
-Layer 2. Invariants: offsets increase, and only compaction creates gaps. The log never serves damaged bytes or appends
+Invariants: offsets increase, and only compaction creates gaps. The log never serves damaged bytes or appends
 after them (I15).
 """
 

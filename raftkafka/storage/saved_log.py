@@ -1,6 +1,6 @@
 """Keeps what the next start will know of one log in step with the log's changes.
 
-Layer 2. Invariant: the saved state never claims more than the files hold. So a fact is noted after it has become true,
+Invariant: the saved state never claims more than the files hold. So a fact is noted after it has become true,
 and is durably withdrawn before it becomes false. Below feature level 14, files of the log itself withdraw the facts.
 """
 

@@ -1,4 +1,4 @@
-"""How the work between two reads gets its time on the event loop. Layer 2.
+"""How the work between two reads gets its time on the event loop.
 
 A node opens dozens of logs at once, and their reads may all complete in one iteration of the loop. Small steps are
 therefore not enough: they must share the budget of the broker's scheduler (docs/design/event-loop.md).

@@ -1,4 +1,4 @@
-"""Layer 5: functions that run as background jobs, in `rk worker MODULE` (docs/guides/tasks.md)."""
+"""Functions that run as background jobs, in `rk worker MODULE` (docs/guides/tasks.md)."""
 
 from raftkafka.client.jobs.states import Cancellation, JobState
 from raftkafka.client.retry_later import RetryLater

@@ -1,4 +1,4 @@
-"""Names the application to which a task belongs, so that no other one runs its jobs. Layer 5.
+"""Names the application to which a task belongs, so that no other one runs its jobs.
 
 Invariant: a checkout and an installed wheel of one project have the same name. An application without a name is known
 by its directory, which identifies it only on its own machine.

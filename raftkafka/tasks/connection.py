@@ -1,4 +1,4 @@
-"""The cluster to which a process sends its jobs: that of its worker, or the one that `rk` would use. Layer 5."""
+"""The cluster to which a process sends its jobs: that of its worker, or the one that `rk` would use."""
 
 from __future__ import annotations
 

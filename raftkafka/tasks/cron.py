@@ -1,4 +1,4 @@
-"""The times at which a periodic task is due. Layer 5, pure.
+"""The times at which a periodic task is due. Pure.
 
 Times are seconds since the epoch, because local times repeat. Across daylight saving, cronsim does what Debian's cron
 does: a fixed time that is skipped or repeated is due once.

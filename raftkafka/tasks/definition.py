@@ -1,4 +1,4 @@
-"""The `task` decorator, and the tasks that it makes. Layer 5.
+"""The `task` decorator, and the tasks that it makes.
 
 Invariant: `enqueue` returns only after the job is stored, and stores no job whose arguments do not fit its function.
 """

@@ -1,4 +1,4 @@
-"""What takes the place of the cluster in a test. Layer 5."""
+"""What takes the place of the cluster in a test."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The error of a job without a result. Layer 5."""
+"""The error of a job without a result."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keeps a worker from starting cancelled jobs. Layer 5.
+"""Keeps a worker from starting cancelled jobs.
 
 Invariant: a job starts only if the worker knows all marks that were `FRESH_S` old when it had the job. So the worker reads
 the marks of a queue at most once in that time, and not at all while it is idle.

@@ -1,4 +1,4 @@
-"""A queue for tests, which needs neither a cluster nor a worker. Layer 5.
+"""A queue for tests, which needs neither a cluster nor a worker.
 
 Jobs take the same encoding, dispatch and rules for later retries as in a worker. Any other exception reaches the test
 at once, where a worker's group would try again.

@@ -1,4 +1,4 @@
-"""A job by its id. Layer 5.
+"""A job by its id.
 
 The modules that ask the cluster are imported on first use: most programs only enqueue.
 """

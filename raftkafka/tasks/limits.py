@@ -1,4 +1,4 @@
-"""How often a task's jobs are tried, and for how long. Layer 5, pure."""
+"""How often a task's jobs are tried, and for how long. Pure."""
 
 from __future__ import annotations
 

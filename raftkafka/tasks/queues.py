@@ -1,4 +1,4 @@
-"""Creates the topic of a queue, and makes sure that it belongs to one application. Layer 5.
+"""Creates the topic of a queue, and makes sure that it belongs to one application.
 
 The first application that uses a queue is noted in its topic. A user without the right to read that note passes, and a
 job then still names its application to the worker. Invariant: the configs that jobs need are in force, or the queue is refused.

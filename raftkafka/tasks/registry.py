@@ -1,4 +1,4 @@
-"""The tasks of this process, by name. Layer 5.
+"""The tasks of this process, by name.
 
 Invariants: a record can name only a function that is registered here, and no name from a record is ever imported. If two
 functions have claimed one name, the earlier one enqueues nothing, and no worker starts.

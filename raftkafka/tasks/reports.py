@@ -1,4 +1,4 @@
-"""Asks the cluster about a job for a program, which may have no event loop. Layer 5."""
+"""Asks the cluster about a job for a program, which may have no event loop."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The options `serial`, `unique` and `rate`: what they add to a job's record, and ask of its queue. Layer 5, pure.
+"""The options `serial`, `unique` and `rate`: what they add to a job's record, and ask of its queue. Pure.
 
 Invariant: all serial and unique jobs go to `KEYED_PARTITION`, so no further partition can separate the jobs of a key.
 """

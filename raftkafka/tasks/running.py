@@ -1,4 +1,4 @@
-"""Runs the task that a record names. Layer 5.
+"""Runs the task that a record names.
 
 Invariant: a job that this worker cannot run as it was meant waits for one that can, as during a rolling deploy.
 """

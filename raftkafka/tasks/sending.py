@@ -1,4 +1,4 @@
-"""Sends jobs to their queue in the cluster, or to the `InMemoryQueue` of a test. Layer 5.
+"""Sends jobs to their queue in the cluster, or to the `InMemoryQueue` of a test.
 
 Invariant: a job is sent only to a queue that this process has opened, so that its topic keeps it and obeys its rules.
 """

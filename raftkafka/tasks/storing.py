@@ -1,4 +1,4 @@
-"""Stores what a task has returned. Layer 5.
+"""Stores what a task has returned.
 
 Invariant: a job is accepted only after its result is acknowledged, as with every record that a job sends.
 """

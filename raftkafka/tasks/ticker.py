@@ -1,4 +1,4 @@
-"""Enqueues the jobs of a queue's periodic tasks. Every worker of the queue runs one ticker. Layer 5.
+"""Enqueues the jobs of a queue's periodic tasks. Every worker of the queue runs one ticker.
 
 Invariant: each tick is enqueued once. A ticker writes the jobs and the time that it has reached in one transaction. All
 tickers of a queue have the same transactional id, and read that time only after they have taken the id. So the

@@ -1,4 +1,4 @@
-"""Waits for the result of a job. Layer 5.
+"""Waits for the result of a job.
 
 A failure is read from the job's dead letter, so it is reported also if the job's process was killed.
 """

@@ -1,4 +1,4 @@
-"""Layer 6: clusters for users' tests, without Docker or a JVM; see docs/guides/testing.md.
+"""Clusters for users' tests, without Docker or a JVM; see docs/guides/testing.md.
 
 The names below load on first use, because pytest imports this package even in runs that need no cluster.
 """

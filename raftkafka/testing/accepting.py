@@ -1,4 +1,4 @@
-"""Closes a server without leaking the connections that it has just accepted. Layer 6."""
+"""Closes a server without leaking the connections that it has just accepted."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """A cluster with plain calls, on an event loop in its own thread.
 
-Layer 6. Clients can run in any thread or process. Invariant: the thread ends with the `with` block, and no call
+Clients can run in any thread or process. Invariant: the thread ends with the `with` block, and no call
 outlives it. Under gevent, that thread is in a child process (`child_cluster`).
 """
 

@@ -1,4 +1,4 @@
-"""A `BlockingCluster` in a child process, for programs that gevent has patched. Layer 6.
+"""A `BlockingCluster` in a child process, for programs that gevent has patched.
 
 `child_main` is the other end. Each call gets its own pair of sockets, so one that waits delays no other. The sockets
 have no address, so no other process can call. Invariant: a call fails if the child has exited.

@@ -1,4 +1,4 @@
-"""The process behind a `ChildCluster`: runs a `BlockingCluster` and answers its parent's calls. Layer 6.
+"""The process behind a `ChildCluster`: runs a `BlockingCluster` and answers its parent's calls.
 
 Invariant: the nodes end and their files are removed when the parent exits, even if it is killed.
 """

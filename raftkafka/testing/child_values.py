@@ -1,4 +1,4 @@
-"""The values that a `ChildCluster` and its child exchange, as CBOR. Layer 6.
+"""The values that a `ChildCluster` and its child exchange, as CBOR.
 
 A scalar stands for itself. Any other value is a list that starts with the name of its kind.
 """

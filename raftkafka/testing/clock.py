@@ -1,4 +1,4 @@
-"""The wall clock of in-process nodes: system time plus the offset that the test has added. Layer 6."""
+"""The wall clock of in-process nodes: system time plus the offset that the test has added."""
 
 from __future__ import annotations
 

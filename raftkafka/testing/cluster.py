@@ -1,4 +1,4 @@
-"""A cluster on the test's own event loop. Layer 6.
+"""A cluster on the test's own event loop.
 
 `async with Cluster(nodes=3) as cluster:` waits until the nodes are ready. Leaving the block ends them and removes their files.
 `blocking.BlockingCluster` offers the same with plain calls.

@@ -1,4 +1,4 @@
-"""Keeps Python's cycle collector off the threads of clusters. Layer 6.
+"""Keeps Python's cycle collector off the threads of clusters.
 
 The collector runs in whichever thread happens to allocate, and runs destructors there. The destructor of an unclosed
 confluent-kafka consumer waits for its pending offset commit. On the thread of that broker, it would freeze the

@@ -1,6 +1,6 @@
 """Identifies the node that opened a connection, so that a proxy can hold up its traffic.
 
-Layer 6, pure. A node names itself in its first message: in the authentication on the Raft port (see `wire.node_auth`),
+Pure. A node names itself in its first message: in the authentication on the Raft port (see `wire.node_auth`),
 and in the client id on the client port. Any other connection counts as a stranger and is never held up.
 """
 

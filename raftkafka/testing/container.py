@@ -1,4 +1,4 @@
-"""`KafkaContainer`: the interface of testcontainers' class of that name, on a node in this process. Layer 6."""
+"""`KafkaContainer`: the interface of testcontainers' class of that name, on a node in this process."""
 
 from __future__ import annotations
 

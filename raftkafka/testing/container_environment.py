@@ -1,4 +1,4 @@
-"""Narrows the variables of Kafka's Docker images to the settings of a test cluster's node. Layer 6."""
+"""Narrows the variables of Kafka's Docker images to the settings of a test cluster's node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The files that a `KafkaContainer` would see in Docker, as files of the host. Layer 6."""
+"""The files that a `KafkaContainer` would see in Docker, as files of the host."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads the records, committed offsets and share states of a running cluster, creates its topics and configures its groups. Layer 6.
+"""Reads the records, committed offsets and share states of a running cluster, creates its topics and configures its groups.
 
 It uses ordinary clients, so the nodes can be in any process. Invariant: reading changes nothing. It joins no group and creates no topic.
 """

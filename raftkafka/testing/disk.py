@@ -1,6 +1,6 @@
 """The real disk without syncs, because a test's files need not survive a power cut.
 
-Layer 6. The writes of a killed node stay in the page cache, so it finds them after a restart, as after SIGKILL.
+The writes of a killed node stay in the page cache, so it finds them after a restart, as after SIGKILL.
 """
 
 from __future__ import annotations

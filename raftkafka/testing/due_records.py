@@ -1,4 +1,4 @@
-"""Lets `advance` wait until the schedules have delivered what it has made due. Layer 6.
+"""Lets `advance` wait until the schedules have delivered what it has made due.
 
 The test may have injected a fault that keeps records waiting, so an obstacle or a timeout only ends the wait.
 """

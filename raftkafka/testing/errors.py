@@ -1,4 +1,4 @@
-"""The errors and warnings of test clusters. Layer 6."""
+"""The errors and warnings of test clusters."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keeps a forked child from harming its parent's cluster. Layer 6.
+"""Keeps a forked child from harming its parent's cluster.
 
 A child inherits the nodes' sockets and lock files but not the thread that serves them. While it holds them, a killed node seems
 to stay connected and cannot restart. So the child gives them up at once. Its own clients connect as those of any process do.

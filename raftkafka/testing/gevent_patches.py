@@ -1,4 +1,4 @@
-"""Detects gevent's monkey patches without importing gevent. Layer 6.
+"""Detects gevent's monkey patches without importing gevent.
 
 The patches turn threads into greenlets of one thread. A cluster's event loop would never let the test run again, and a
 client written in C would block the nodes while it waits for them.

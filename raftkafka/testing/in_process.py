@@ -1,6 +1,6 @@
 """Nodes on the running event loop: real brokers and Raft, real sockets on loopback, real files without syncs.
 
-Layer 6. They share the loop with the test, or have one of their own in a thread (`blocking`). Invariant: an ended node leaves no
+They share the loop with the test, or have one of their own in a thread (`blocking`). Invariant: an ended node leaves no
 task, no thread, no descriptor.
 """
 

@@ -1,4 +1,4 @@
-"""Sits between the listeners and the handlers of an in-process node: it injects faults and writes the story. Layer 6.
+"""Sits between the listeners and the handlers of an in-process node: it injects faults and writes the story.
 
 Requests are decoded at this point, so every client and protocol is treated alike. Invariants: requests of nodes and of the cluster's
 own clients pass unchanged and unrecorded.

@@ -1,4 +1,4 @@
-"""Turns the requests and responses of one node into sentences of the story. Layer 6."""
+"""Turns the requests and responses of one node into sentences of the story."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The network of a test cluster: a proxy in front of every port, and the cuts between pairs of nodes.
 
-Layer 6. A single node needs no proxy.
+A single node needs no proxy.
 """
 
 from __future__ import annotations

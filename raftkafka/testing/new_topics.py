@@ -1,4 +1,4 @@
-"""Waits until the in-process nodes can serve a topic that has just been created. Layer 6.
+"""Waits until the in-process nodes can serve a topic that has just been created.
 
 A node opens a new log a few milliseconds after the metadata names it. A client that comes earlier is refused and backs off for
 100 to 500 ms, which is most of a small test's time. So responses that reveal a new topic wait for these milliseconds.

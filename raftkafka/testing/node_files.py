@@ -1,4 +1,4 @@
-"""Writes the files and settings of a test cluster's nodes. Layer 6."""
+"""Writes the files and settings of a test cluster's nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The interface that in-process nodes and node processes share. Layer 6."""
+"""The interface that in-process nodes and node processes share."""
 
 from __future__ import annotations
 

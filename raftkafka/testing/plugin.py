@@ -1,6 +1,6 @@
 """The pytest plugin: fixtures for clusters and fresh names, and the story in the report of a failed test.
 
-Layer 6. pytest loads it wherever raftkafka is installed, so it imports the modules of a node only when a test needs one.
+pytest loads it wherever raftkafka is installed, so it imports the modules of a node only when a test needs one.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Reserves loopback ports, so that a node restarts on the same address.
 
-Layer 6. A bound socket that never listens keeps the kernel from assigning its port and refuses connections. With
+A bound socket that never listens keeps the kernel from assigning its port and refuses connections. With
 SO_REUSEADDR, Linux still lets a server bind the same port.
 """
 

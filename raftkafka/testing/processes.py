@@ -1,6 +1,6 @@
 """Nodes as processes, which SIGKILL ends as it does in production.
 
-Layer 6. They run `rk broker` and end with this process (see `cli.commands.broker.parent_death`). Blocking calls run in a worker thread.
+They run `rk broker` and end with this process (see `cli.commands.broker.parent_death`). Blocking calls run in a worker thread.
 Nodes are started from the loop's thread, because the kernel ends them when the thread that started them ends.
 """
 

@@ -1,4 +1,4 @@
-"""The `server.properties` of a test cluster's nodes. Layer 6."""
+"""The `server.properties` of a test cluster's nodes."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The proxy in front of a node's port. It relays bytes in both directions and holds up those of a node that is cut off.
 
-Layer 6. Held bytes wait unread in the kernel and arrive when the cut is healed, as with TCP over a broken network. A
+Held bytes wait unread in the kernel and arrive when the cut is healed, as with TCP over a broken network. A
 new connection from a node that is cut off is accepted but not answered. Invariant: no byte is lost, added or reordered.
 """
 

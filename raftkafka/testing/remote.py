@@ -1,4 +1,4 @@
-"""The cluster that all workers of pytest-xdist share, as one worker sees it. Layer 6."""
+"""The cluster that all workers of pytest-xdist share, as one worker sees it."""
 
 from __future__ import annotations
 

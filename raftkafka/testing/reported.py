@@ -1,4 +1,4 @@
-"""The clusters that the report of a failed test describes, whichever fixture or statement started them. Layer 6."""
+"""The clusters that the report of a failed test describes, whichever fixture or statement started them."""
 
 from __future__ import annotations
 

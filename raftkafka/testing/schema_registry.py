@@ -1,4 +1,4 @@
-"""The nodes' schema registry in the test's own process, so that its URL outlives any node. Layer 6."""
+"""The nodes' schema registry in the test's own process, so that its URL outlives any node."""
 
 from __future__ import annotations
 

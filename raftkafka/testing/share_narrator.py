@@ -1,4 +1,4 @@
-"""Tells the story of the records that one node delivers to share groups. Layer 6.
+"""Tells the story of the records that one node delivers to share groups.
 
 Deliveries come from responses. What ends a delivery comes from the node's state, because no request shows a lock that
 times out or a dead letter.

@@ -1,4 +1,4 @@
-"""The state of each record in a share group, as a test sees it. Layer 6, pure.
+"""The state of each record in a share group, as a test sees it. Pure.
 
 A broker remembers only the unfinished records. `Fates` adds how the others have ended, for the nodes in this process.
 """

@@ -1,4 +1,4 @@
-"""What happened in a cluster, as lines for the report of a failed test. Layer 6.
+"""What happened in a cluster, as lines for the report of a failed test.
 
 The cluster's thread writes and any thread reads. Invariant: memory is bounded, and a client that repeats itself takes one line.
 """

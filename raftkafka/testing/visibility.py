@@ -1,4 +1,4 @@
-"""Waits until acknowledged writes are visible to consumers. Layer 6.
+"""Waits until acknowledged writes are visible to consumers.
 
 A write with acks=1 returns before it is replicated, and a commit returns before its markers are written. A test that looks at a
 topic right afterwards still has to see both.

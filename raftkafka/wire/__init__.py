@@ -1,1 +1,1 @@
-"""Layer 2: bytes to requests and responses to bytes, without I/O."""
+"""Bytes to requests and responses to bytes, without I/O."""

@@ -1,4 +1,4 @@
-"""Busy polling: between two frames, either end of a connection polls briefly before it sleeps. Layer 2.
+"""Busy polling: between two frames, either end of a connection polls briefly before it sleeps.
 
 Waking a sleeping process costs the sender 20 to 30 µs for the inter-processor interrupt, more on a virtual machine, and
 the receiver resumes with cold caches. That exceeds the whole cost of a small request. So a loop that expects the next

@@ -1,6 +1,6 @@
 """How two nodes prove to each other that they know the cluster secret, without sending it.
 
-Layer 2, sans-IO. Three messages, HMAC-SHA-256 over both nonces and both identities, so that no proof can be replayed,
+Sans-IO. Three messages, HMAC-SHA-256 over both nonces and both identities, so that no proof can be replayed,
 reflected or moved to another pair:
 
     client -> server   client id, client nonce, client's cluster id and directory id

@@ -1,4 +1,4 @@
-"""Which protocol a connection speaks, by its first bytes. Layer 2."""
+"""Which protocol a connection speaks, by its first bytes."""
 
 from __future__ import annotations
 

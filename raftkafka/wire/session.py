@@ -1,6 +1,6 @@
 """Both ends of a connection of the native protocol, without a socket: bytes in, values out, and back.
 
-Layer 2, sans-IO. Invariants: every length is checked against a limit before use; `receive` raises only ProtocolError;
+Sans-IO. Invariants: every length is checked against a limit before use; `receive` raises only ProtocolError;
 records stay views of the input. The layout is in docs/reference/protocol.md.
 """
 

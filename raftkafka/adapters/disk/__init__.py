@@ -1,1 +1,1 @@
-"""Layer 4: the operating system's files, their descriptors, and the threads that read and sync them."""
+"""The operating system's files, their descriptors, and the threads that read and sync them."""

@@ -1,6 +1,6 @@
 """The threads that wait for the device of one directory.
 
-Layer 4. A disk that hangs keeps every thread that calls it. Directories therefore share none, so the others work on.
+A disk that hangs keeps every thread that calls it. Directories therefore share none, so the others work on.
 """
 
 from __future__ import annotations

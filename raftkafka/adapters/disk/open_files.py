@@ -1,6 +1,6 @@
 """The descriptor budget of a disk: idle files are closed, and reopened on their next use.
 
-Layer 4. A node may have more logs than descriptors. Invariants: a file with unsynced bytes keeps its descriptor,
+A node may have more logs than descriptors. Invariants: a file with unsynced bytes keeps its descriptor,
 because the kernel reports a failed write only on descriptors that were open at the time. Files never take the
 descriptors needed for directory syncs and checkpoints, because a failure there takes a log directory offline.
 """

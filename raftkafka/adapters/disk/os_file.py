@@ -1,4 +1,4 @@
-"""One file of `os_disk`, and the errors that its system calls become. Layer 4."""
+"""One file of `os_disk`, and the errors that its system calls become."""
 
 from __future__ import annotations
 

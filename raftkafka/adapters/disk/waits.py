@@ -1,4 +1,4 @@
-"""Records which system calls of a disk's threads are under way. Layer 4."""
+"""Records which system calls of a disk's threads are under way."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Layer 4: a node's metrics for Prometheus."""
+"""A node's metrics for Prometheus."""

@@ -1,6 +1,6 @@
 """Renders a node's metrics in the Prometheus text format 0.0.4, one family at a time.
 
-Layer 4. The client library's renderer blocks the event loop ten times as long and cannot be interrupted. Invariant: the
+The client library's renderer blocks the event loop ten times as long and cannot be interrupted. Invariant: the
 lines of a metric are contiguous, as the format requires, and metrics follow the order of the table.
 """
 

@@ -1,6 +1,6 @@
 """A histogram for hot paths: an observation costs 0.2 µs, against 0.9 to 1.9 µs with prometheus_client.
 
-Layer 4. It needs no lock, because observations and scrapes all run on the node's event loop.
+It needs no lock, because observations and scrapes all run on the node's event loop.
 """
 
 from __future__ import annotations

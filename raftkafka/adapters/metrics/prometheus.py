@@ -1,6 +1,6 @@
 """Collects a node's metrics and renders them for Prometheus.
 
-Layer 4. Everything runs on the node's event loop. Events are counted in plain numbers as they happen; gauges are read
+Everything runs on the node's event loop. Events are counted in plain numbers as they happen; gauges are read
 from `BrokerStatistics` at scrape time. Each probe has its own registry, so nodes in one process stay separate.
 """
 

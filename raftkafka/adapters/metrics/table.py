@@ -1,6 +1,6 @@
 """The type, labels and meaning of every metric. `/metrics` and `docs/reference/metrics.md` are generated from this table.
 
-Layer 4. Names are part of the public interface and never change after a release. Labels never contain keys, principals
+Names are part of the public interface and never change after a release. Labels never contain keys, principals
 or client ids, so clients cannot inflate the number of series. Series for topics and groups are capped.
 """
 

@@ -1,1 +1,1 @@
-"""Layer 4: a node's connections to other nodes, and to the sources of links."""
+"""A node's connections to other nodes, and to the sources of links."""

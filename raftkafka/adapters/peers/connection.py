@@ -1,6 +1,6 @@
 """A connection to another node, which receives large responses into the same memory again and again.
 
-Layer 4. A follower appends the records of a response and then drops them. Fresh pages for each response would cost more
+A follower appends the records of a response and then drops them. Fresh pages for each response would cost more
 than receiving it. Invariant: the buffer is reused only when no view of it is left.
 """
 

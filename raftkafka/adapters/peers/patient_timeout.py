@@ -1,6 +1,6 @@
 """Timeouts for peers that grow while they run, if the peer or this node turns out to be slow (docs/design/raft.md).
 
-Layer 4. Nearly all requests end long before their timeout, and a follower sends thousands a second. So the timeouts
+Nearly all requests end long before their timeout, and a follower sends thousands a second. So the timeouts
 share one timer, which stays when they end. Invariant: the timer is at most `STEP_S` later than any running timeout.
 """
 

@@ -1,6 +1,6 @@
 """Implements `ports.peer.Peers`: sends this node's requests to other nodes over the native protocol.
 
-Layer 4. Invariants: there is one connection per node and purpose, mutually authenticated before the first request;
+Invariants: there is one connection per node and purpose, mutually authenticated before the first request;
 concurrent callers share one connection attempt; the wait for an unresponsive node is bounded; a request with effects is
 never sent twice.
 

@@ -1,4 +1,4 @@
-"""A client connection for use inside a node, which decodes large responses in slices. Layer 4.
+"""A client connection for use inside a node, which decodes large responses in slices.
 
 See docs/design/event-loop.md.
 """

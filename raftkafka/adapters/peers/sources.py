@@ -1,6 +1,6 @@
 """Opens the sources of links, and encrypts their credentials for the metadata.
 
-Layer 4. The key derives from the cluster secret, so a copy of the metadata alone does not reveal them. A node without a
+The key derives from the cluster secret, so a copy of the metadata alone does not reveal them. A node without a
 secret uses a fixed key, and goes on reading what it has sealed with that after it has got one.
 """
 

@@ -1,4 +1,4 @@
-"""Layer 4: Raft. pysyncobj's algorithm on our event loop, with our journal, snapshots, links and fixes.
+"""Raft. pysyncobj's algorithm on our event loop, with our journal, snapshots, links and fixes.
 
 See docs/design/raft.md.
 """

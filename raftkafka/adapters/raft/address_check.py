@@ -1,6 +1,6 @@
 """Checks that a voter listens at an address, by running only the server's half of the handshake.
 
-Layer 4. The client never sends its own proof, so the check neither creates nor replaces a link.
+The client never sends its own proof, so the check neither creates nor replaces a link.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Decides where this node listens and which nodes it dials.
 
-Layer 4. Addresses come from the log, from the settings, and from the hints of peers whose log is newer. Any of them may
+Addresses come from the log, from the settings, and from the hints of peers whose log is newer. Any of them may
 be outdated. Invariant: a hint only adds addresses to dial, and never changes which nodes vote.
 """
 

@@ -1,6 +1,6 @@
 """Holds back Raft messages until the journal is synced: acknowledgements, votes and vote requests.
 
-Layer 4. Invariants: such a message is sent only after a sync that covers all earlier changes; it is dropped if the term
+Invariants: such a message is sent only after a sync that covers all earlier changes; it is dropped if the term
 or the connection has changed meanwhile; a heartbeat is answered immediately, if necessary without acknowledging
 anything.
 """

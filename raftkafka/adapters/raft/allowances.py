@@ -1,6 +1,6 @@
 """Collects the evidence that this node or a peer is slow, and says how much longer to wait for each.
 
-Layer 4, pure: times are the loop's clock in seconds. Invariant: silence counts as a stall only once the peer speaks
+Pure: times are the loop's clock in seconds. Invariant: silence counts as a stall only once the peer speaks
 again, so a dead, frozen or unreachable node gets no allowance. See docs/design/raft.md.
 """
 

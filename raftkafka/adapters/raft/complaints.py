@@ -1,6 +1,6 @@
 """Logs why this node closes a Raft connection.
 
-Layer 4. A stalled voter, or one with a different secret, is redialled several times a second. Without a limit, the
+A stalled voter, or one with a different secret, is redialled several times a second. Without a limit, the
 other nodes would fill their disks with the same line.
 """
 

@@ -1,6 +1,6 @@
 """Confirms that this node still leads, without writing to the log (Raft thesis, 6.4).
 
-Layer 4, no I/O of its own. Invariant: a confirmation counts only answers in the leader's term to messages that were
+No I/O of its own. Invariant: a confirmation counts only answers in the leader's term to messages that were
 sent after it was requested, so no other leader was elected before the request.
 """
 

@@ -1,6 +1,6 @@
 """Implements `ports.consensus.Consensus` on pysyncobj: the node's interface to Raft.
 
-Layer 4. Assembles, starts and stops the objects of this package, and passes messages and calls on to them. Invariant:
+Assembles, starts and stops the objects of this package, and passes messages and calls on to them. Invariant:
 after a disk failure, a failed apply or a broken invariant, the node sends nothing.
 """
 

@@ -1,6 +1,6 @@
 """Wraps pysyncobj's Raft: overrides some of its private methods and exposes its private state.
 
-Layer 4. Only this module and the list in `library` name private attributes of pysyncobj. Invariant: this node commits
+Only this module and the list in `library` name private attributes of pysyncobj. Invariant: this node commits
 no entry before it is durable locally (the library would count its own copy immediately).
 """
 

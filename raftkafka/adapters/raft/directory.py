@@ -1,6 +1,6 @@
 """The id of the Raft directory (KIP-853), generated at the first start on an empty directory.
 
-Layer 4. A voter's votes and acknowledgements depend on its disk. A new disk under the same node id has none of that
+A voter's votes and acknowledgements depend on its disk. A new disk under the same node id has none of that
 state, and the directory id tells the two apart.
 """
 

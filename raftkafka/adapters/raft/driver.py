@@ -1,6 +1,6 @@
 """Ticks the library once per burst of events, and when a heartbeat or an election is due.
 
-Layer 4. The library expects to be polled. Here a message, a proposal, a completed sync or a closed link schedules a
+The library expects to be polled. Here a message, a proposal, a completed sync or a closed link schedules a
 turn, and a turn that advances the log or the commit index sends its messages immediately. An idle node therefore rarely
 wakes up. Invariants: a turn starts writing its journal changes before it ends; between turns, a timer is set for no
 later than the next heartbeat or election; a turn applies and sends a bounded number of entries.

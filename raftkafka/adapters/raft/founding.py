@@ -1,6 +1,6 @@
 """Decides whether a voter with an empty Raft log may help to found a cluster (docs/design/raft.md).
 
-Layer 4, no I/O. Empty nodes may be a majority of their own `controller.quorum.voters`, although another node of that list
+No I/O. Empty nodes may be a majority of their own `controller.quorum.voters`, although another node of that list
 belongs to a cluster. Invariant: a node founds no cluster while the last report of one of its voters shows one.
 """
 

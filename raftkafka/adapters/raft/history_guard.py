@@ -1,6 +1,6 @@
 """Keeps the messages of another history away from Raft (docs/design/recovery.md).
 
-Layer 4. Nodes report their lineages when they connect, and again when they learn of a new term. Invariants: a leader's
+Nodes report their lineages when they connect, and again when they learn of a new term. Invariants: a leader's
 report precedes its entries on every link; no entry or snapshot that contradicts `OwnHistory` reaches the journal; a
 peer is called foreign only for facts that cannot occur in one history, never for being a stale leader; a node helps
 to elect no log that lacks an entry which it knows to be committed, even if its own journal has lost that entry.

@@ -1,6 +1,6 @@
 """The Raft journal: stores entries, term and vote in append-only segments, and reports when they are durable.
 
-Layer 4. All methods run on the event loop. Syncs run in a thread, one at a time, and each covers everything written
+All methods run on the event loop. Syncs run in a thread, one at a time, and each covers everything written
 before it began. Invariants: nothing is rewritten in place; `durable_index` and the callbacks of `after_durable` never
 run ahead of a sync; a failed write or sync is fatal and never retried.
 

@@ -1,6 +1,6 @@
 """Selects and replays the journal segment at startup.
 
-Layer 4. A segment starts with a full copy of the journal (BASE ... COMPLETE), followed by changes. Nothing in a segment
+A segment starts with a full copy of the journal (BASE ... COMPLETE), followed by changes. Nothing in a segment
 is acknowledged before its COMPLETE is synced. An incomplete newest segment therefore means a crash during compaction:
 it is dropped, and the previous segment is used. Any other damage is an error (see `node.raft_repair`).
 """

@@ -1,6 +1,6 @@
 """The format of a journal segment: records with a CRC32C each, and their recovery after a crash.
 
-Layer 4, no I/O. A record is a header (magic, CRC32C, payload length, synced position) and a payload (type, fields). The
+No I/O. A record is a header (magic, CRC32C, payload length, synced position) and a payload (type, fields). The
 CRC also covers the segment number and the record's position, so misplaced bytes never pass. The synced position tells
 how much of the segment was durable when the record was written. Damage below it cannot be a torn write, so the journal
 is refused (I15). Damage above it is a torn tail and is truncated.

@@ -1,6 +1,6 @@
 """Tells the rest of the node which node leads Raft.
 
-Layer 4. Invariant: this node announces its own leadership only after it has applied its no-op, the first entry of its
+Invariant: this node announces its own leadership only after it has applied its no-op, the first entry of its
 term. It then has applied everything that earlier leaders committed, so subscribers can act immediately.
 """
 

@@ -1,6 +1,6 @@
 """Imports pysyncobj, replaces its globals, and checks its version and private names.
 
-Layer 4. No other module imports the library. Invariant: the library can never unpickle data, read a clock other than
+No other module imports the library. Invariant: the library can never unpickle data, read a clock other than
 the running loop's, or use unseeded randomness.
 """
 

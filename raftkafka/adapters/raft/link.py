@@ -1,6 +1,6 @@
 """One connection between two nodes: framing, and the proof that both know the cluster secret.
 
-Layer 4. A frame is a 4-byte little-endian length and a payload; an empty frame is a keepalive. Invariants: before
+A frame is a 4-byte little-endian length and a payload; an empty frame is a keepalive. Invariants: before
 authentication, frames are limited to the size of handshake messages and none reaches Raft; a misbehaving peer causes
 one log line and closes only its own connection.
 """

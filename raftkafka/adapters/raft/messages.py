@@ -1,6 +1,6 @@
 """Raft messages and their encoding.
 
-Layer 4. A message is a CBOR array: its type, then its fields in the order below. Invariant: a message from `decode` has
+A message is a CBOR array: its type, then its fields in the order below. Invariant: a message from `decode` has
 the right types, non-negative numbers and consecutive entries, so callers need not check them again.
 """
 

@@ -1,6 +1,6 @@
 """Tracks voters that have moved: the leader verifies the new address and records it in the log.
 
-Layer 4. Every node announces its address to its peers (like UpdateRaftVoter in KIP-853). Invariants: an address is
+Every node announces its address to its peers (like UpdateRaftVoter in KIP-853). Invariants: an address is
 recorded only after the voter has answered there with its registered directory; a move never changes which nodes vote.
 """
 

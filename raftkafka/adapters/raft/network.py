@@ -1,6 +1,6 @@
 """This node's Raft links: accepts, dials, replaces and monitors them.
 
-Layer 4. There is one link per pair of nodes: the voter with the higher id dials, and an observer dials every voter. A
+There is one link per pair of nodes: the voter with the higher id dials, and an observer dials every voter. A
 peer's new link replaces its old one, which must be stale. If the expected side does not dial for a while, the other
 side does, because either node may have been removed from the voters without knowing it. A node's addresses are tried in
 turn, because some may be outdated. Invariants: a peer is up exactly while its link is in `_links`; a closed connection

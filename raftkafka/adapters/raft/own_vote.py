@@ -1,6 +1,6 @@
 """Knows whether this node may vote, which depends on the identity of its Raft directory.
 
-Layer 4. The voter set records each voter with the id of its directory. Invariant: a node that has lost its Raft files
+The voter set records each voter with the id of its directory. Invariant: a node that has lost its Raft files
 grants no vote until the log can tell its new directory from the lost one.
 """
 

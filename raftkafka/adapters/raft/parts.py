@@ -1,6 +1,6 @@
 """Loads the parts of one voter from its disk and assembles them.
 
-Layer 4. The order matters: first the snapshot, then the journal, which is aligned to it, then the library. No part uses
+The order matters: first the snapshot, then the journal, which is aligned to it, then the library. No part uses
 the network before all are ready.
 """
 

@@ -1,6 +1,6 @@
 """Pre-vote: a node raises its term only if it could win the election (Raft thesis, 9.6).
 
-Layer 4, no I/O of its own. This is fix 8 of docs/design/raft.md. Without it, a partitioned node returns with a high
+No I/O of its own. This is fix 8 of docs/design/raft.md. Without it, a partitioned node returns with a high
 term and deposes a healthy leader. Invariants: requesting or granting a pre-vote changes no term and no vote; a voter in
 contact with a leader grants none; a voter that cannot store a vote requests none and grants none; a voter with an empty
 log begins a cluster only as its `FoundingGuard` allows.

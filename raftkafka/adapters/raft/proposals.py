@@ -1,6 +1,6 @@
 """Proposals that are waiting for their outcome.
 
-Layer 4. Invariant I18: each proposal is answered once. It is reported as not applied only if the library is certain.
+Invariant I18: each proposal is answered once. It is reported as not applied only if the library is certain.
 After a timeout or a shutdown, its outcome is unknown.
 """
 

@@ -1,6 +1,6 @@
 """Carries out the requests that only Raft's leader may serve: commands, barriers, confirmations and voter changes.
 
-Layer 4. `ports.consensus` describes each of them. Invariant: a proposal is answered once, and never as failed if it may
+`ports.consensus` describes each of them. Invariant: a proposal is answered once, and never as failed if it may
 still be applied (I18).
 """
 

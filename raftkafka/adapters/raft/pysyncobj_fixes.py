@@ -1,6 +1,6 @@
 """Fixes for the bugs of pysyncobj 0.3.17, one function per bug.
 
-Layer 4, no I/O. The numbers refer to docs/design/raft.md, which explains how each bug loses data or stalls the cluster.
+No I/O. The numbers refer to docs/design/raft.md, which explains how each bug loses data or stalls the cluster.
 Other fixes are in `prevote` (8), `serializer` (9 and 10, snapshots), `messages` and `library` (11, refused membership
 changes) and `consensus` (12, a leader without a majority). Tests disable fixes to reproduce the bugs.
 """

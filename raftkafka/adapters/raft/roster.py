@@ -1,6 +1,6 @@
 """Describes the voters and observers as this node sees them, for the controller and for operators.
 
-Layer 4. It only reads. Invariant: a node that has shown another history of the cluster never counts as connected.
+It only reads. Invariant: a node that has shown another history of the cluster never counts as connected.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Replaces the library's serializer: takes, loads, sends and installs snapshots.
 
-Layer 4. Invariants: the library receives only complete snapshots that are newer than its state; once the log has been
+Invariants: the library receives only complete snapshots that are newer than its state; once the log has been
 cut, a complete snapshot is always available to send; the log is cut only after the snapshot is durable.
 """
 

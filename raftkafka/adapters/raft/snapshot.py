@@ -1,6 +1,6 @@
 """The snapshot of the state machine on this node's disk.
 
-Layer 4. A new snapshot is written to a separate file, synced and renamed over the old one, so the file is always
+A new snapshot is written to a separate file, synced and renamed over the old one, so the file is always
 complete. Invariants: a snapshot replaces only an older one; a damaged one is neither loaded nor served (I15).
 """
 

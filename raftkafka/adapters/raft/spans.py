@@ -1,6 +1,6 @@
 """Reads the lineage of Raft entries (docs/design/recovery.md).
 
-Layer 4, no I/O. A leader's first entry is a no-op that carries a random token. Every release ignores the content of a
+No I/O. A leader's first entry is a no-op that carries a random token. Every release ignores the content of a
 no-op, and stores and forwards it unchanged.
 """
 

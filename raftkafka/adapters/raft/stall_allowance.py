@@ -1,6 +1,6 @@
 """Turns the stalls of a node into extra time for the timeouts that concern it (docs/design/raft.md).
 
-Layer 4, pure: times are the loop's clock in seconds. Invariants: a single stall, however long, adds no time; the slack
+Pure: times are the loop's clock in seconds. Invariants: a single stall, however long, adds no time; the slack
 never exceeds `FACTOR * STALL_MAX_S`; it returns to zero when the stalls end.
 """
 

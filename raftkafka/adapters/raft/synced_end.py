@@ -1,4 +1,4 @@
-"""The file `synced-end`, which says how far the Raft journal has been synced. Layer 4.
+"""The file `synced-end`, which says how far the Raft journal has been synced.
 
 A journal that was cut short, or is an older copy, looks whole by itself. Its node would then vote as if it had never
 confirmed the missing entries. The file is overwritten after each sync and is not synced itself, so it never says too much.

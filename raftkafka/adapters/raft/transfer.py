@@ -1,6 +1,6 @@
 """Snapshot transfer: the leader splits a snapshot into chunks, and the follower reassembles them.
 
-Layer 4, no I/O. The library sends a snapshot as one message. Here only a window of chunks is in flight, so neither side
+No I/O. The library sends a snapshot as one message. Here only a window of chunks is in flight, so neither side
 buffers more than the snapshot and heartbeats are not delayed. Invariant: a transfer belongs to one term and one link;
 any break in its sequence aborts it, and the leader starts again.
 """

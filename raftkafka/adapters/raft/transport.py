@@ -1,6 +1,6 @@
 """Passes Raft messages between the library and the links, and applies the fixes in both directions.
 
-Layer 4. Invariants: votes and acknowledgements are sent through `promises`; a message reaches the library only after
+Invariants: votes and acknowledgements are sent through `promises`; a message reaches the library only after
 the fixes have checked and adjusted it.
 """
 

@@ -1,6 +1,6 @@
 """Adds and removes voters, one at a time, when it is safe for the leader to do so.
 
-Layer 4. Follows the Raft thesis, 4.1, with the correction of 2015 (docs/design/raft.md). Invariants: a leader appends a
+Follows the Raft thesis, 4.1, with the correction of 2015 (docs/design/raft.md). Invariants: a leader appends a
 voter set only if it has committed an entry in its own term, the previous set is committed, and the two sets differ by
 at most one voter. These conditions are checked in the loop turn that appends the entry.
 """

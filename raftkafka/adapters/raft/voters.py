@@ -1,6 +1,6 @@
 """The voter set: the newest one in the log, or the bootstrap voters if the log has none.
 
-Layer 4, no I/O. Voters are added and removed one at a time (Raft thesis, 4.1; docs/design/raft.md), so any majority of
+No I/O. Voters are added and removed one at a time (Raft thesis, 4.1; docs/design/raft.md), so any majority of
 the old set overlaps any majority of the new one. A set therefore takes effect when its entry is appended, before it
 commits, and is reverted if the entry is truncated. Invariants: `current` is the newest set in this node's log or
 snapshot; only a voter in `current`, with the disk recorded there, counts.

@@ -1,6 +1,6 @@
 """Finds out whether the other voters can do without this node's Raft files (docs/design/recovery.md).
 
-Layer 4. The node connects under a new directory id and only listens, because every node tells its history and its voter
+The node connects under a new directory id and only listens, because every node tells its history and its voter
 set unasked. Invariant: only voters with their recorded disks count, so nodes with damaged files never vouch for each other.
 """
 

@@ -1,4 +1,4 @@
-"""The owner of a connection's descriptor. Layer 3.
+"""The owner of a connection's descriptor.
 
 The handshake, the transport and the sender use the descriptor in turn. Invariant: only `AcceptedSocket.close` closes it,
 and never while a thread has borrowed it, because the next connection may get its number.

@@ -1,4 +1,4 @@
-"""Limits the descriptors of the accepted sockets of a whole node. Layer 3.
+"""Limits the descriptors of the accepted sockets of a whole node.
 
 A socket is *provisional* until a listener admits it, and again while it lingers after its close. TLS handshakes and HTTP
 connections are provisional. Invariants: admitted clients take at most half of the process's descriptors. Provisional

@@ -1,4 +1,4 @@
-"""Runs the TLS handshakes of one port. Layer 3.
+"""Runs the TLS handshakes of one port.
 
 Invariant: an address has at most HANDSHAKES_PER_ADDRESS_MAX handshakes in progress, so one host cannot lock out others.
 Further connections wait. The event loop does their cryptography, so only a few handshakes begin in each iteration.

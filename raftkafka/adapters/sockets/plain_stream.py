@@ -1,4 +1,4 @@
-"""The stream of a connection without TLS. Layer 3."""
+"""The stream of a connection without TLS."""
 
 from __future__ import annotations
 

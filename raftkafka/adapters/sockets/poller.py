@@ -1,4 +1,4 @@
-"""Calls back for as long as a socket is readable or writable. Layer 3.
+"""Calls back for as long as a socket is readable or writable.
 
 The loop's `add_reader` does not: after a reset, uvloop calls the reader once and silently stops watching, although bytes
 may precede the reset. Invariant: a socket that has failed counts as both readable and writable.

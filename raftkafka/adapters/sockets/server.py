@@ -1,4 +1,4 @@
-"""Listens on a port, and gives each connection a transport and a protocol. Layer 3.
+"""Listens on a port, and gives each connection a transport and a protocol.
 
 This module accepts connections itself, because the event loop limits neither descriptors nor handshakes, does not report
 why a handshake failed, and ends connections differently with and without TLS.

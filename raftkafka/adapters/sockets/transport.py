@@ -1,4 +1,4 @@
-"""The asyncio transport of an accepted connection, with or without TLS (docs/design/connections.md). Layer 3.
+"""The asyncio transport of an accepted connection, with or without TLS (docs/design/connections.md).
 
 Invariants: bytes leave in the order of the writes. A view that is passed to `write` must not change until it is sent.
 Unless the protocol closes first, it gets all bytes that arrived before the end, even after a reset or a failed write.

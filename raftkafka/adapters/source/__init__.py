@@ -1,1 +1,1 @@
-"""A client of Kafka's protocol that only reads. Links and `rk capture` use it on other clusters. Layer 3."""
+"""A client of Kafka's protocol that only reads. Links and `rk capture` use it on other clusters."""

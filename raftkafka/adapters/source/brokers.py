@@ -1,4 +1,4 @@
-"""The brokers of another cluster: their addresses and connections, and the metadata that names them. Layer 3."""
+"""The brokers of another cluster: their addresses and connections, and the metadata that names them."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Reads another cluster: its logs and groups, and here its configs, ACLs and quotas.
 
-Layer 3. Invariant: no request changes the cluster. The client joins no group, commits nothing and creates no topic.
+Invariant: no request changes the cluster. The client joins no group, commits nothing and creates no topic.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """One connection that speaks Kafka's protocol, one request at a time, with the TLS and logins of our own client.
 
-Layer 3. After any failure the connection is closed: its next response could belong to an earlier request.
+After any failure the connection is closed: its next response could belong to an earlier request.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Fetches from one broker of another cluster, singly or in a session (KIP-227). Layer 3."""
+"""Fetches from one broker of another cluster, singly or in a session (KIP-227)."""
 
 from __future__ import annotations
 

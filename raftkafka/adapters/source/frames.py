@@ -1,4 +1,4 @@
-"""Receives one response at a time straight into a buffer of its size. Layer 3."""
+"""Receives one response at a time straight into a buffer of its size."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Reads the groups of another cluster, and their offsets.
 
-Layer 3. A broker serves one request at a time on each connection, and a request often names only one group. Distant
+A broker serves one request at a time on each connection, and a request often names only one group. Distant
 groups are therefore read on several connections, called lanes.
 """
 

@@ -1,4 +1,4 @@
-"""Reads the offsets and batches of another cluster from their leaders. Layer 3."""
+"""Reads the offsets and batches of another cluster from their leaders."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Single requests for the offsets of groups at another cluster. Layer 3."""
+"""Single requests for the offsets of groups at another cluster."""
 
 from __future__ import annotations
 

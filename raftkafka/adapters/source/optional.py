@@ -1,6 +1,6 @@
 """Asks a broker for what a source need not offer, and notices if it drops or ignores that request.
 
-Layer 3. Hosted services and proxies may list an API, and then close the connection or stay silent when they get it.
+Hosted services and proxies may list an API, and then close the connection or stay silent when they get it.
 Invariant: a request counts as ignored only if the same broker answers Metadata right afterwards.
 """
 

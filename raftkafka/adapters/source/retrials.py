@@ -1,4 +1,4 @@
-"""Repeats what has failed at another cluster, without making the caller wait for the same timeout again. Layer 3."""
+"""Repeats what has failed at another cluster, without making the caller wait for the same timeout again."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads the sizes of another cluster's logs. Layer 3."""
+"""Reads the sizes of another cluster's logs."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Object stores: a directory, and the services that obstore reaches. Layer 4."""
+"""Object stores: a directory, and the services that obstore reaches."""

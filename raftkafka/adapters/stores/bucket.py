@@ -1,6 +1,6 @@
 """A bucket of S3, Google Cloud Storage or Azure, through the library obstore. Implements `ports.object_store.ObjectStore`.
 
-Layer 4. Requests run in obstore's threads. Invariant: obstore's exceptions never leave this module, not even as the context
+Requests run in obstore's threads. Invariant: obstore's exceptions never leave this module, not even as the context
 of another, because they quote signed URLs and the service's responses, which quote keys.
 """
 

@@ -1,6 +1,6 @@
 """Creates the client of the library obstore for S3, Google Cloud Storage or Azure, from the settings `object.store.*`.
 
-Layer 4. An option that is not set is left out, and obstore then reads it from the platform's environment variables.
+An option that is not set is left out, and obstore then reads it from the platform's environment variables.
 """
 
 from __future__ import annotations

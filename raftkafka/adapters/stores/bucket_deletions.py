@@ -1,6 +1,6 @@
 """Deletes many objects although the store refuses some, with a bounded number of requests.
 
-Layer 4. obstore reports only the first failure of a call, and may skip the objects after it. So a refused call is repeated for
+obstore reports only the first failure of a call, and may skip the objects after it. So a refused call is repeated for
 each half of its names.
 """
 

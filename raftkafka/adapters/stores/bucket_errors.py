@@ -1,6 +1,6 @@
 """Turns the exceptions of the library obstore into errors that name the probable cause and the setting to check.
 
-Layer 4. Invariant: nothing of obstore's message is passed on except the HTTP status and the service's error code. The message
+Invariant: nothing of obstore's message is passed on except the HTTP status and the service's error code. The message
 quotes signed URLs and the service's responses, which quote keys.
 """
 

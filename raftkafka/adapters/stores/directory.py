@@ -1,6 +1,6 @@
 """An object store in a directory, which all nodes must share. Implements `ports.object_store.ObjectStore`.
 
-Layer 4. It has threads of its own, so a network file system that hangs holds up no log. A write is durable when it returns.
+It has threads of its own, so a network file system that hangs holds up no log. A write is durable when it returns.
 Invariant: a cluster creates the directory only with its first claim. If it is missing later, its file system is probably not
 mounted, and objects written below the mount point would vanish with the next mount.
 """

@@ -1,6 +1,6 @@
 """Checks that an object store does what tiering and the backup rely on, by trying each kind of request.
 
-Layer 4. A probe uses one small object of its own, `probe/TIME-RANDOM`, and deletes it again.
+A probe uses one small object of its own, `probe/TIME-RANDOM`, and deletes it again.
 """
 
 from __future__ import annotations

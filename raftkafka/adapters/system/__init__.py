@@ -1,1 +1,1 @@
-"""Layer 4: the clock, the environment, the logs and the service manager of this process."""
+"""The clock, the environment, the logs and the service manager of this process."""

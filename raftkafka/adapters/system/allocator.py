@@ -1,4 +1,4 @@
-"""Controls when the C library's allocator returns free memory to the kernel. Layer 4."""
+"""Controls when the C library's allocator returns free memory to the kernel."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""`ports.clock` on the system's wall clock.
-
-Layer 4.
-"""
+"""`ports.clock` on the system's wall clock."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tells whether a file has changed, without reading it. Layer 4."""
+"""Tells whether a file has changed, without reading it."""
 
 from __future__ import annotations
 

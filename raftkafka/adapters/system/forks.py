@@ -1,4 +1,4 @@
-"""Resets objects that own threads in a forked child, because a fork does not copy threads. Layer 4."""
+"""Resets objects that own threads in a forked child, because a fork does not copy threads."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Sends structured log records to the systemd journal, using its native protocol.
 
-Layer 4. Each record is one datagram to `/run/systemd/journal/socket`. A stalled journal must not block the event loop:
+Each record is one datagram to `/run/systemd/journal/socket`. A stalled journal must not block the event loop:
 the first record waits WAIT_MAX_S, later ones are dropped without waiting, and the next delivered record reports the
 number dropped. If the journal is unreachable, or a record is too large for a datagram, its lines go to stderr with the
 `<N>` prefix of sd-daemon(3).

@@ -1,4 +1,4 @@
-"""The formatter of every log. Layer 4.
+"""The formatter of every log.
 
 Log calls pass users' text as it is. Only this module escapes it, so that it cannot pass for a record of its own.
 """

@@ -1,4 +1,4 @@
-"""Names a directory of this machine in a way that no copy of it shares. Layer 4.
+"""Names a directory of this machine in a way that no copy of it shares.
 
 Host names and addresses would not do: a container gets new ones on an ordinary day, and a cloned machine keeps them.
 """

@@ -1,6 +1,6 @@
 """Sends notifications to the service manager: datagrams to `$NOTIFY_SOCKET`, as in sd_notify(3).
 
-Layer 4. Sending never blocks. If it fails, the newest value of each variable is kept and sent with the next message, so
+Sending never blocks. If it fails, the newest value of each variable is kept and sent with the next message, so
 a slow or restarting service manager never stalls the event loop.
 """
 

@@ -1,4 +1,4 @@
-"""Reads settings files with what layer 0 lacks: this process's variables and files, and the mapping rules. Layer 4."""
+"""Reads settings files with what layer 0 lacks: this process's variables and files, and the mapping rules."""
 
 from __future__ import annotations
 

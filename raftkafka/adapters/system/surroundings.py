@@ -1,4 +1,4 @@
-"""The environment and the files of this process, for settings that refer to them. Layer 4."""
+"""The environment and the files of this process, for settings that refer to them."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """An executor whose threads end when they are idle, so that a burst leaves no threads and no stacks behind.
 
-Layer 4. The thread that finished last gets the next job. A periodic job therefore keeps only one thread alive.
+The thread that finished last gets the next job. A periodic job therefore keeps only one thread alive.
 Invariant: a job waits only while every thread is busy. A forked child starts without threads and without jobs.
 """
 

@@ -1,1 +1,1 @@
-"""Layer 4: TLS for accepted connections."""
+"""TLS for accepted connections."""

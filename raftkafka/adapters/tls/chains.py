@@ -1,4 +1,4 @@
-"""The path from a certificate to its authority, and the dates of that path. Layer 4."""
+"""The path from a certificate to its authority, and the dates of that path."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Compares what a truststore trusts with what it trusted in release 0.2.0. Layer 4."""
+"""Compares what a truststore trusts with what it trusted in release 0.2.0."""
 
 from __future__ import annotations
 

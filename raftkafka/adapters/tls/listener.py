@@ -1,4 +1,4 @@
-"""TLS for one listener: its certificate, its trusted clients, and the mapping from certificates to users. Layer 4.
+"""TLS for one listener: its certificate, its trusted clients, and the mapping from certificates to users.
 
 Stores are reloaded when their files change, so certificates can be rotated without a restart. Open connections keep the
 old certificate, and new handshakes use the new one. A store that would not work (`renewal`) is reported, and the last

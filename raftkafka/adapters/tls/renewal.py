@@ -1,4 +1,4 @@
-"""Decides whether new stores may replace those that a listener uses. Layer 4.
+"""Decides whether new stores may replace those that a listener uses.
 
 Invariant: new stores are refused only for a test that the stores in use pass. A cluster that works in a way these tests
 do not foresee, such as nodes that trust each other but not themselves, can therefore still renew.

@@ -1,4 +1,4 @@
-"""Decrypts what a socket receives, and encrypts what it sends. It knows no event loop and never blocks. Layer 4.
+"""Decrypts what a socket receives, and encrypts what it sends. It knows no event loop and never blocks.
 
 OpenSSL does not read the socket itself: it would not return for as long as a peer sends records without content, such as
 key updates. See docs/design/connections.md.

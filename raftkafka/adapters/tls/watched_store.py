@@ -1,4 +1,4 @@
-"""A keystore or truststore that is read again when its file changes. Layer 4."""
+"""A keystore or truststore that is read again when its file changes."""
 
 from __future__ import annotations
 

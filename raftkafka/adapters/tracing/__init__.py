@@ -1,6 +1,6 @@
 """OpenTelemetry tracing: the tracer, and the export of a node's spans to a collector (OTLP over HTTP).
 
-Layer 4. OpenTelemetry is an extra (`raftkafka[otel]`) and is imported only if tracing is on. An SDK thread exports
+OpenTelemetry is an extra (`raftkafka[otel]`) and is imported only if tracing is on. An SDK thread exports
 spans from a bounded queue. Spans are dropped and counted if the queue is full or the export fails. The node waits for
 the collector only at shutdown, for at most STOP_MAX_S.
 """

@@ -1,4 +1,4 @@
-"""Treats empty `OTEL_*` variables as unset, as the OpenTelemetry specification requires. Layer 4.
+"""Treats empty `OTEL_*` variables as unset, as the OpenTelemetry specification requires.
 
 The Python SDK parses an empty value as a number, name or address, and then logs an error or fails. Unit files and
 container templates often set empty variables.

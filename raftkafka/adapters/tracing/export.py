@@ -1,6 +1,6 @@
 """The export pipeline: samples a node's spans, queues them, sends them from an SDK thread and counts them.
 
-Layer 4. This module needs the extra, so only `tracing` imports it, and only if tracing is on. Invariants: every dropped
+This module needs the extra, so only `tracing` imports it, and only if tracing is on. Invariants: every dropped
 span is counted, whether the queue was full or the export failed; the SDK's own queue, which drops silently, never
 fills.
 """

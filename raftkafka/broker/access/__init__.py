@@ -1,1 +1,1 @@
-"""Layer 3: who a client is, and the record of what it was refused."""
+"""Who a client is, and the record of what it was refused."""

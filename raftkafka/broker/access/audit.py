@@ -1,5 +1,5 @@
 """The audit log: refusals and failed logins on every port, and changes of rights, as JSON lines of the logger
-`raftkafka.audit`. Layer 3.
+`raftkafka.audit`.
 """
 
 from __future__ import annotations

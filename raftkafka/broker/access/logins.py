@@ -1,4 +1,4 @@
-"""The mechanisms by which clients log in: SCRAM, PLAIN and OAUTHBEARER. Layer 3.
+"""The mechanisms by which clients log in: SCRAM, PLAIN and OAUTHBEARER.
 
 Implements `ports.logins`. SCRAM and PLAIN know the same users.
 """

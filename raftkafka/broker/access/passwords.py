@@ -1,4 +1,4 @@
-"""The users of the cluster as logins see them, and the check of a password that a client sends itself. Layer 3.
+"""The users of the cluster as logins see them, and the check of a password that a client sends itself.
 
 PBKDF2 takes milliseconds on purpose, so it runs in a thread, and a correct password is cached as a keyed hash until the
 credential changes. Invariants: a wrong password costs the same work for a stored user, a user of a settings file and an

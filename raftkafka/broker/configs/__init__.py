@@ -1,1 +1,1 @@
-"""Layer 3: the configs that clients see and change."""
+"""The configs that clients see and change."""

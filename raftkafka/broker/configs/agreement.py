@@ -1,6 +1,6 @@
 """Compares the settings that must be the same on all nodes, because the node that happens to do the work applies its own.
 
-Layer 3. It asks with DescribeConfigs. Invariants: a result names settings and nodes, and
+It asks with DescribeConfigs. Invariants: a result names settings and nodes, and
 never a value. A node that does not answer, and a setting that its release lacks, count as no difference.
 """
 

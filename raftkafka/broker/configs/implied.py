@@ -1,4 +1,4 @@
-"""Kafka's broker configs that have no setting here, but whose value follows from how a node works. Layer 3, pure.
+"""Kafka's broker configs that have no setting here, but whose value follows from how a node works. Pure.
 
 Programs read them with DescribeConfigs. A key is listed only if Kafka's meaning of the value is true of this node.
 """

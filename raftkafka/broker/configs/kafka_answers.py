@@ -1,4 +1,4 @@
-"""Adapts answers about configs for Kafka's protocol, where Apache Kafka differs from the native protocol. Layer 3."""
+"""Adapts answers about configs for Kafka's protocol, where Apache Kafka differs from the native protocol."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """This node's effective settings: its file, overridden by the dynamic configs in the metadata (KIP-226).
 
-Layer 3. Created before its readers, so that it is the first subscriber to get a new image.
+Created before its readers, so that it is the first subscriber to get a new image.
 """
 
 from __future__ import annotations

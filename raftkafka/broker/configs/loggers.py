@@ -1,4 +1,4 @@
-"""The log levels of a node, as the configs of the resource BROKER_LOGGER (KIP-412). Layer 3.
+"""The log levels of a node, as the configs of the resource BROKER_LOGGER (KIP-412).
 
 Levels belong to the process and last until it ends. Kafka's `root` stands for the logger `raftkafka`, so that a change
 does not affect libraries, or a program that embeds the node. Invariant: no change silences the audit log.

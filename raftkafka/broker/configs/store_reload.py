@@ -1,4 +1,4 @@
-"""Reloads a listener's keystore and truststore when a client sets their configs on this broker (KIP-226). Layer 3.
+"""Reloads a listener's keystore and truststore when a client sets their configs on this broker (KIP-226).
 
 Invariant: these configs never reach the metadata. It holds no secrets, and a node needs its stores before it can read
 the metadata. A value must therefore be the one that is in force, and any other is refused.

@@ -1,6 +1,6 @@
 """The content of DescribeConfigs: every config with its value, source and synonyms.
 
-Layer 3, pure. The precedence is Kafka's: the topic or group, this broker, all brokers, the file, the default.
+Pure. The precedence is Kafka's: the topic or group, this broker, all brokers, the file, the default.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The size of the cluster, from which the defaults of the internal topics follow. Layer 3."""
+"""The size of the cluster, from which the defaults of the internal topics follow."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Layer 3: the duties of the node that leads Raft."""
+"""The duties of the node that leads Raft."""

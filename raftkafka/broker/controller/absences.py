@@ -1,6 +1,6 @@
 """Which brokers have stayed away so long that their replicas should be rebuilt. Pure; `now` is the loop's clock.
 
-Layer 3. This state is not replicated. A new controller starts to count again: a late repair is harmless, and a repair
+This state is not replicated. A new controller starts to count again: a late repair is harmless, and a repair
 by the clock of another node is not.
 """
 

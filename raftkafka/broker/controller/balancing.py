@@ -1,4 +1,4 @@
-"""The service that balances the cluster, and drains and removes brokers (docs/design/replication.md). Layer 3."""
+"""The service that balances the cluster, and drains and removes brokers (docs/design/replication.md)."""
 
 from __future__ import annotations
 

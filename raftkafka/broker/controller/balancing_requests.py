@@ -1,4 +1,4 @@
-"""The controller's answers to AlterUpkeep and DescribeUpkeep: the plan for a goal, and the progress. Layer 3."""
+"""The controller's answers to AlterUpkeep and DescribeUpkeep: the plan for a goal, and the progress."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the controller's services for links and the backup need of this cluster. Layer 3."""
+"""What the controller's services for links and the backup need of this cluster."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The controller: checks each request's rights, and passes it to the service that answers it.
 
-Layer 3. The controller is the node that leads Raft. It knows no feature: `node/parts/controller.py` lists its services.
+The controller is the node that leads Raft. It knows no feature: `node/parts/controller.py` lists its services.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Asks the brokers for their free space and the sizes of their partitions, which the metadata does not hold.
 
-Layer 3. It uses DescribeLogDirs, which every release answers, and asks only when a caller needs the answer. Each broker
+It uses DescribeLogDirs, which every release answers, and asks only when a caller needs the answer. Each broker
 has at most one request of a kind in flight, and a silent broker delays a caller only as long as that caller allows.
 """
 

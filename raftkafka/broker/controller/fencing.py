@@ -1,6 +1,6 @@
 """The controller fences the brokers whose heartbeats have stopped, or whose process is gone.
 
-Layer 3. When a broker's connection closes, the controller probes the broker and fences it if it does not answer, so a
+When a broker's connection closes, the controller probes the broker and fences it if it does not answer, so a
 failover need not wait for the session timeout. The probe is repeated while the link is down, because a dying process may
 still answer the first one.
 """

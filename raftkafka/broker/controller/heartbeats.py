@@ -1,6 +1,6 @@
 """The controller's answers to the registrations and heartbeats of brokers.
 
-Layer 3. Invariant (I19): a heartbeat is confirmed only while no other controller can have ended the broker's session.
+Invariant (I19): a heartbeat is confirmed only while no other controller can have ended the broker's session.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Logs the configs that a request sets although they have no effect, or would stop uploads. Layer 3.
+"""Logs the configs that a request sets although they have no effect, or would stop uploads.
 
 Kafka's responses have no field for a warning, so the controller's log is the only place to tell its clients' operators.
 """

@@ -1,6 +1,6 @@
 """The first commands of every controller: the cluster id, its defaults and its own identity.
 
-Layer 3. An unset `min.insync.replicas` then follows the number of brokers until the term ends.
+An unset `min.insync.replicas` then follows the number of brokers until the term ends.
 """
 
 from __future__ import annotations

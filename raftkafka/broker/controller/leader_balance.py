@@ -1,6 +1,6 @@
 """The controller restores preferred leaders every `leader.imbalance.check.interval.seconds`.
 
-Layer 3. A broker that was down regains its leaderships only this way. The changes go through Raft a few at a time, each
+A broker that was down regains its leaderships only this way. The changes go through Raft a few at a time, each
 decided on the current image, so that other requests pass between them and no entry moves a thousand leaders at once.
 """
 

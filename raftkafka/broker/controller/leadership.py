@@ -1,6 +1,6 @@
 """Begins the controller's services when this node wins a Raft election, and ends them when it loses the leadership.
 
-Layer 3. Invariant: the services work only between a barrier in this node's own term and the end of that term, and only
+Invariant: the services work only between a barrier in this node's own term and the end of that term, and only
 after the cluster's migration.
 """
 

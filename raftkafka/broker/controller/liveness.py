@@ -1,6 +1,6 @@
 """Which brokers have sent a heartbeat within their session timeout, as the controller knows it. Pure; `now` is the loop's clock in seconds.
 
-Layer 3. This state is not replicated. A new controller starts a full session for every broker, as Kafka's does: fencing a broker late is harmless,
+This state is not replicated. A new controller starts a full session for every broker, as Kafka's does: fencing a broker late is harmless,
 fencing it by the clock of another node is not.
 """
 

@@ -1,6 +1,6 @@
 """All that the Raft leader does while the cluster awaits its migration: it gathers the nodes, and then raises the level.
 
-Layer 3. A node of this release registers with `LOWEST_SERVED` as its lowest level, which tells it from earlier releases.
+A node of this release registers with `LOWEST_SERVED` as its lowest level, which tells it from earlier releases.
 The answer names a Raft index. The node checks its settings against the metadata up to that index, and confirms this with
 a heartbeat that has no epoch. Invariant: only confirmed nodes count, and only while they keep confirming.
 """

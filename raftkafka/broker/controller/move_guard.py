@@ -1,6 +1,6 @@
 """Watches the reassignments in progress: withdraws those that would fill a disk, and says why others cannot end.
 
-Layer 3. It runs beside the `Mover`, whose steps can wait for a plan or a voter. An operator's own reassignments are not
+It runs beside the `Mover`, whose steps can wait for a plan or a voter. An operator's own reassignments are not
 withdrawn; their target stops copying before it is full (`logs/disk_space`).
 """
 

@@ -1,6 +1,6 @@
 """The moves that the controller has planned and not yet begun, and what keeps it from planning more.
 
-Layer 3. Invariant: a move that copies leaves the queue only if a current reading shows room for it.
+Invariant: a move that copies leaves the queue only if a current reading shows room for it.
 """
 
 from __future__ import annotations

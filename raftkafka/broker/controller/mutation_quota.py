@@ -1,6 +1,6 @@
 """Enforces the quota `controller_mutation_rate`: the partitions per second that a client may create or delete (KIP-599).
 
-Layer 3. The controller keeps one token bucket for the clients that share a quota, so the quota holds for the whole cluster.
+The controller keeps one token bucket for the clients that share a quota, so the quota holds for the whole cluster.
 A topic of any size passes while the bucket has no debt. The buckets are in memory, and a new controller starts with full ones.
 """
 

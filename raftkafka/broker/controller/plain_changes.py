@@ -1,4 +1,4 @@
-"""The requests that a pure function decides from the image and this node's settings alone. Layer 3."""
+"""The requests that a pure function decides from the image and this node's settings alone."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Serializes metadata changes: decide, commit through Raft, apply, answer.
 
-Layer 3. Queued requests are decided in turn on a working image, their commands go through Raft together, and all are
+Queued requests are decided in turn on a working image, their commands go through Raft together, and all are
 answered once the commands have been applied here. Nothing else proposes metadata. A stale decision is harmless:
 commands carry guards that `apply` checks. Deciding, encoding and responding run in slices.
 

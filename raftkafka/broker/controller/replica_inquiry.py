@@ -1,4 +1,4 @@
-"""Asks nodes for the state of their replicas. Layer 3."""
+"""Asks nodes for the state of their replicas."""
 
 from __future__ import annotations
 

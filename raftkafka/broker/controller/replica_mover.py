@@ -1,6 +1,6 @@
 """The controller pursues the goals in the image: it balances, drains and removes brokers, and repairs.
 
-Layer 3. One `Mover` runs for each Raft term and keeps nothing that its successor needs. Invariant: every step is a
+One `Mover` runs for each Raft term and keeps nothing that its successor needs. Invariant: every step is a
 decision in the controller's queue or a change of the voters, so none takes effect without a majority.
 See docs/design/replication.md.
 """

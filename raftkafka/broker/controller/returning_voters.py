@@ -1,6 +1,6 @@
 """The controller returns the vote to a voter that has a new disk (docs/design/raft.md).
 
-Layer 3. A vote belongs to a disk, so this takes two changes of the voter set: the old vote is removed, then the new one
+A vote belongs to a disk, so this takes two changes of the voter set: the old vote is removed, then the new one
 is added. The intent is first stored in `Upkeep.returning`, so any later controller finishes the job. Invariant: a vote
 is removed only while the working votes are a majority of the intended set, which includes the returning voters. The
 set therefore cannot shrink step by step, however many nodes vanish halfway.

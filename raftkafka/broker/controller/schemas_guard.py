@@ -1,4 +1,4 @@
-"""Refuses the changes that would make `_schemas` lose or refuse schemas. Layer 3.
+"""Refuses the changes that would make `_schemas` lose or refuse schemas.
 
 It judges the commands that a request leads to. The caller does not count: a node's own request looks like a forwarded one.
 """

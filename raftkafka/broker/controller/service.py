@@ -1,4 +1,4 @@
-"""What a feature gives the controller: work to begin and end, and the requests that it answers. Layer 3."""
+"""What a feature gives the controller: work to begin and end, and the requests that it answers."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The timer with which the controller ends sessions that have timed out.
 
-Layer 3. Invariant: a pause of this node ends no session, because its heartbeats may wait unread in the node's sockets.
+Invariant: a pause of this node ends no session, because its heartbeats may wait unread in the node's sockets.
 """
 
 from __future__ import annotations

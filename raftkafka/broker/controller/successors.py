@@ -1,6 +1,6 @@
 """The controller finds a successor for a last eligible replica that is damaged or missing (docs/design/replication.md).
 
-Layer 3. The other replicas have left the ISR, but may still have every record, as after a rolling stop. Invariant (I4):
+The other replicas have left the ISR, but may still have every record, as after a rolling stop. Invariant (I4):
 one of them is elected unasked only if it holds all that the lost log held. The lost log takes no records until its node
 restarts, and that changes the partition epoch, so the proof is still true when the command is applied.
 """

@@ -1,4 +1,4 @@
-"""The requests that create, grow, move and delete topics. Layer 3."""
+"""The requests that create, grow, move and delete topics."""
 
 from __future__ import annotations
 

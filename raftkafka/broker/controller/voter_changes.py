@@ -1,4 +1,4 @@
-"""AddRaftVoter and RemoveRaftVoter. Layer 3."""
+"""AddRaftVoter and RemoveRaftVoter."""
 
 from __future__ import annotations
 

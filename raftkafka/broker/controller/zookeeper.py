@@ -1,7 +1,7 @@
 """The controller's ZooKeeper duties: it expires sessions, reaps container and TTL nodes, and deletes Kafka's admin
 znodes once their requests are complete.
 
-Layer 3. Soft state, used only on the controller. `metadata.znodes` makes all decisions, and stale proposals are
+Soft state, used only on the controller. `metadata.znodes` makes all decisions, and stale proposals are
 rejected.
 """
 

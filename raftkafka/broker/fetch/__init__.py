@@ -1,1 +1,1 @@
-"""Layer 3: serves fetches of consumers and followers."""
+"""Serves fetches of consumers and followers."""

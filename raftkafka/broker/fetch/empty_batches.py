@@ -1,6 +1,6 @@
 """What a consumer gets of the empty batches that compaction, links and restores leave.
 
-Layer 3. Clients are tested against Kafka's logs, which have fewer of them. aiokafka and kafka-python fail at an empty
+Clients are tested against Kafka's logs, which have fewer of them. aiokafka and kafka-python fail at an empty
 control batch. librdkafka takes a response without a record for a sign that its fetch size is too small, and reports
 MSG_SIZE_TOO_LARGE after about ten. `Reader` has what KafkaJS and kafka-go do.
 

@@ -1,6 +1,6 @@
 """Hands a burst of work to the scheduler, one piece after the other.
 
-Layer 3. One append can wake a thousand fetches. If all were started at once, each would get its first slice before the
+One append can wake a thousand fetches. If all were started at once, each would get its first slice before the
 next request of any other client. Invariant: a lane has at most one piece in the scheduler that has not begun.
 """
 

@@ -1,6 +1,6 @@
 """Which replica a consumer should read from (KIP-392, Kafka's RackAwareReplicaSelector).
 
-Layer 3. A candidate must be alive and in sync, and must have been sent a high watermark that reaches the requested
+A candidate must be alive and in sync, and must have been sent a high watermark that reaches the requested
 offset. Otherwise a consumer would be sent back and forth.
 """
 

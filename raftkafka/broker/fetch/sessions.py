@@ -1,6 +1,6 @@
 """The fetch sessions of a broker, and their eviction (KIP-227).
 
-Layer 3. Invariant: the table itself changes without a pause. Only the work on the rows of a session may pause.
+Invariant: the table itself changes without a pause. Only the work on the rows of a session may pause.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The throttle of one side of replication, applied to the replicas that topics list (KIP-73).
 
-Layer 3. As in Kafka, all partitions share one bucket. The list of throttled replicas is read from the topic's configs
+As in Kafka, all partitions share one bucket. The list of throttled replicas is read from the topic's configs
 on every use, which costs nothing unless a rate is set. While the controller moves replicas, a second bucket limits the
 other replicas that a follower is adding.
 """

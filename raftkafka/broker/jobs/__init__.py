@@ -1,1 +1,1 @@
-"""Background work: its kinds, the runner that repeats and retries it, and the node's table of problems. Layer 3."""
+"""Background work: its kinds, the runner that repeats and retries it, and the node's table of problems."""

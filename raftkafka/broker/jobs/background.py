@@ -1,6 +1,6 @@
 """Runs background tasks, and keeps an unexpected exception within the unit that `task_kinds` gives the task.
 
-Layer 3. Invariant: every such exception reaches the event loop's handler at once, where the node logs and counts it,
+Invariant: every such exception reaches the event loop's handler at once, where the node logs and counts it,
 and ends if the unit is the node. asyncio alone hides a task's exception while the task is referenced. The exception also
 enters the node's table of problems, which watches every task for stalls.
 """

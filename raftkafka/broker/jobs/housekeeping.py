@@ -1,6 +1,6 @@
 """Periodic tasks of a broker: checkpoints, retention, detection of lagging followers.
 
-Layer 3. Every duty is an entry of one table with its interval. A duty that fails with a storage error has already taken
+Every duty is an entry of one table with its interval. A duty that fails with a storage error has already taken
 its log directory offline, or noted that it is full (`disk_space`); the others continue. The error becomes a problem of
 the node if the next round fails too.
 """

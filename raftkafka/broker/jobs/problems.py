@@ -1,6 +1,6 @@
 """A node's table of problems: the background work that fails or stands still.
 
-Layer 3. The cluster's health, the console, the metrics and the log all read this table, so a job needs no code of its
+The cluster's health, the console, the metrics and the log all read this table, so a job needs no code of its
 own to be seen. Invariant: a stall is computed when the table is read, so it shows even if every other job hangs too.
 """
 

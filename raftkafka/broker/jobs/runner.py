@@ -1,6 +1,6 @@
 """Repeats and retries background work, and tells the node's table of problems how it goes.
 
-Layer 3. These functions run inside a task of `background.start`, whose kind and subject name its problems. Invariant: a
+These functions run inside a task of `background.start`, whose kind and subject name its problems. Invariant: a
 task counts as busy unless it is inside `idle`, so a wait that the task did not expect always raises the alarm.
 """
 

@@ -1,6 +1,6 @@
 """Sums up a node's table of problems, for DescribeProblems and for the metrics.
 
-Layer 3. Invariant: the size of a summary does not depend on the number of partitions, groups or links that fail.
+Invariant: the size of a summary does not depend on the number of partitions, groups or links that fail.
 """
 
 from __future__ import annotations

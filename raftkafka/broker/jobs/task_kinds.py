@@ -1,6 +1,6 @@
 """Every kind of background task, the most that an unexpected exception in it may stop, and the remedy for its problems.
 
-Layer 3. A kind's value names it in the log, in the metrics and in the stalls benchmark. Only a node that cannot trust
+A kind's value names it in the log, in the metrics and in the stalls benchmark. Only a node that cannot trust
 its own state ends: the input that breaks a task on one node usually reaches the other nodes too.
 """
 

@@ -1,6 +1,6 @@
 """Compaction of this broker's logs, one at a time, the dirtiest first, and the trimming of mirrors.
 
-Layer 3. Every replica compacts its own log. The cleaner does not rest while a log is dirty enough, so that it keeps up
+Every replica compacts its own log. The cleaner does not rest while a log is dirty enough, so that it keeps up
 with the producers. It shares the event loop like any other long work, and uses at most one thread.
 """
 

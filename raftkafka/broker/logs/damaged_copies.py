@@ -1,6 +1,6 @@
 """Removes the damaged copy of a log if its replacement would otherwise fill the disk.
 
-Layer 3. Invariant: a copy goes only while its replica is rebuilt from the leader for which it was set aside, and only once
+Invariant: a copy goes only while its replica is rebuilt from the leader for which it was set aside, and only once
 that leader is known to work. The last eligible replica stays the leader even if it is damaged too, and an unclean
 election may choose one with fewer records. If the leader is the only source, it may yet prove damaged in a later segment.
 The copy then goes segment by segment as the replacement arrives, and ahead of it only if the disk's reserve is in use.

@@ -1,4 +1,4 @@
-"""An open log directory, as its own parts see it. `log_dir.OpenLogDir` implements it. Layer 3."""
+"""An open log directory, as its own parts see it. `log_dir.OpenLogDir` implements it."""
 
 from __future__ import annotations
 

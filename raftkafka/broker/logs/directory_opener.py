@@ -1,6 +1,6 @@
 """Puts a locked log directory to use: lists its logs, reads its journal, and builds the objects that sync them.
 
-Layer 3. No log is opened or replayed yet, because only the cluster's metadata says which of them are still needed.
+No log is opened or replayed yet, because only the cluster's metadata says which of them are still needed.
 """
 
 from __future__ import annotations

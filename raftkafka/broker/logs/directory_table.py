@@ -1,6 +1,6 @@
 """The log directories that this broker has opened, and the directory of each log.
 
-Layer 3. The opener, the remover and retention all find their directories here.
+The opener, the remover and retention all find their directories here.
 """
 
 from __future__ import annotations

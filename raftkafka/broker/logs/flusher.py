@@ -1,6 +1,6 @@
 """Syncs the logs of one log directory, each by itself. One sync, off the loop, serves every append that waits for it.
 
-Layer 3. A few syncs run at once, each for a group of partitions. The next one starts as soon as one ends, with the appends
+A few syncs run at once, each for a group of partitions. The next one starts as soon as one ends, with the appends
 that arrived meanwhile. Invariants: a partition is in at most one sync. A failed sync is never retried: the data may be
 gone although a second try succeeds, so the whole directory goes offline (I1, I15). An error of one file is no
 failed sync, and costs only its partition.

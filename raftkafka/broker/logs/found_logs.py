@@ -1,6 +1,6 @@
 """The logs found and missing at startup, which the broker reports when it registers.
 
-Layer 3. A missing log must not count as an empty one: the cluster would elect a leader without the records that it had
+A missing log must not count as an empty one: the cluster would elect a leader without the records that it had
 acknowledged (I4).
 """
 

@@ -1,6 +1,6 @@
 """Decides which of a node's directories are on a disk that hangs (docs/design/recovery.md).
 
-Layer 3. A disk hangs while one system call has been under way for the timeout. A queue of slow calls is no hang. The
+A disk hangs while one system call has been under way for the timeout. A queue of slow calls is no hang. The
 call is never abandoned or repeated: it may still succeed, and the disk is then used again. Time is counted in looks at
 the disk, so a process that was frozen does not blame its disk.
 """

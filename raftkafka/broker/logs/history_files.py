@@ -1,6 +1,6 @@
 """Stores the node's history in each log directory, so that it lasts as long as the logs do (docs/design/recovery.md).
 
-Layer 3. Invariants: a new log is created only after its directory's file covers the entry that asked for it; a
+Invariants: a new log is created only after its directory's file covers the entry that asked for it; a
 directory's file is written only when the history accounts for all of its logs.
 
 The file holds a magic string, a CRC-32C of the rest, the cluster id with a newline, and the lineage. Earlier releases

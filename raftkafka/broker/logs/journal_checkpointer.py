@@ -1,6 +1,6 @@
 """The life of a log directory's journal: its replay after a crash, its checkpoints, and its removal at a clean stop.
 
-Layer 3. Invariants: a commit is released only after its bytes are synced in their segments (I1). A log is opened only after
+Invariants: a commit is released only after its bytes are synced in their segments (I1). A log is opened only after
 its entries are replayed, and no entry of an earlier log of its partition can reach a new one. The journal stays until all
 of it is applied, or the cluster has given up the logs that are missing.
 """

@@ -1,6 +1,6 @@
 """Syncs the state of a log directory just after the acknowledgements that it records (docs/design/storage.md).
 
-Layer 3. If they waited for this sync, every write would take two syncs in a row. So the state lags by a moment, in which
+If they waited for this sync, every write would take two syncs in a row. So the state lags by a moment, in which
 a start could not tell damage from a write that a power loss has torn.
 """
 

@@ -1,6 +1,6 @@
 """One log directory that is in use: its partitions, their saved state, and what happens when its device fails.
 
-Layer 3. A directory whose device failed, or that has disappeared, is offline until the process ends: after a failed
+A directory whose device failed, or that has disappeared, is offline until the process ends: after a failed
 sync the data may be gone although a second try succeeds. A full disk is not a failure: its data can be read (see
 `disk_space`). Neither is an error of one file, which costs at most its partition.
 """

@@ -1,6 +1,6 @@
 """The log directories of this broker: opens, deletes, checkpoints and cleanly closes their logs.
 
-Layer 3. A directory that fails or disappears stays offline until the process ends, because after a failed sync data may
+A directory that fails or disappears stays offline until the process ends, because after a failed sync data may
 be lost even if a retry succeeds. The other directories keep working. A full disk is not a failure: its data can be read
 (see `disk_space`). Operations on all logs run in slices.
 """

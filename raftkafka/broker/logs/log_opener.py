@@ -1,6 +1,6 @@
 """Opens the log of a replica: chooses its directory, creates or recovers it, and derives its config.
 
-Layer 3. Invariant: a new log inherits nothing from an older log of the same name, in any directory.
+Invariant: a new log inherits nothing from an older log of the same name, in any directory.
 """
 
 from __future__ import annotations

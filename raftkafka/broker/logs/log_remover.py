@@ -1,6 +1,6 @@
 """Takes logs out of use: deletes those that are no longer needed, and sets aside those that are damaged or in doubt.
 
-Layer 3. A stray is a log that the cluster's metadata does not assign to this broker. Invariant: a log is deleted only if
+A stray is a log that the cluster's metadata does not assign to this broker. Invariant: a log is deleted only if
 it was written in the cluster's own history (docs/design/recovery.md). Any other log is set aside, which keeps its
 files.
 """

@@ -1,6 +1,6 @@
 """Follows the logs whose folders were moved by hand while the node was stopped.
 
-Layer 3. After a crash, a log consists of its folder, its state and its entries in the journal. Only the folder moves, so
+After a crash, a log consists of its folder, its state and its entries in the journal. Only the folder moves, so
 the start brings the other two along. Invariant (I1): the old directory lists a log until its entries are durable in the
 folder, and durably forgets it before the log opens. So a start that fails is repeated, and a replay never meets later writes.
 """

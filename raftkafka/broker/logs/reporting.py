@@ -1,6 +1,6 @@
 """Tells the node's table of problems how long work on logs goes: its progress, and the logs in which it fails.
 
-Layer 3. The storage layer knows nothing of background jobs. It runs its steps through a function that the caller passes,
+The storage layer knows nothing of background jobs. It runs its steps through a function that the caller passes,
 so that function reports the progress.
 """
 

@@ -1,6 +1,6 @@
 """Deletes the old segments of logs, a few at a time.
 
-Layer 3. `storage.cleanup` decides which segments may go. A failure in one log does not stop retention in the others.
+`storage.cleanup` decides which segments may go. A failure in one log does not stop retention in the others.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Waits until this node has applied the metadata that the controller has committed.
 
-Layer 3. A client can learn of a topic or a leader from a node that is ahead of this one. Invariant: a caller is released
+A client can learn of a topic or a leader from a node that is ahead of this one. Invariant: a caller is released
 by a question that was sent after its call, so the answer covers everything that its client can have seen.
 """
 

@@ -1,6 +1,6 @@
 """Sends requests to the controller: by a local call, or over the network to the Raft leader.
 
-Layer 3. Invariant: on a node with an authorizer, no part of a client's request reaches the controller's decision
+Invariant: on a node with an authorizer, no part of a client's request reaches the controller's decision
 without a check of the client's rights.
 """
 

@@ -1,4 +1,4 @@
-"""Compares this node's certificates and secret with what the other nodes trust. Layer 3.
+"""Compares this node's certificates and secret with what the other nodes trust.
 
 A listener decides on a renewal when a connection arrives, and cannot wait for other nodes then. So their answers are
 fetched ahead. Invariant: a node keeps its last answer until it is unregistered, so that neither a broken network nor a

@@ -1,6 +1,6 @@
 """This node's part while its cluster's feature level is too low to serve (`controller/migration.py` has the exchange).
 
-Layer 3. Invariant: the node counts for the migration only after its settings have passed `check` on the old metadata.
+Invariant: the node counts for the migration only after its settings have passed `check` on the old metadata.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The history that this node's logs belong to: all that the node has ever known to be committed.
 
-Layer 3. Invariant: the lineage takes no fact that contradicts it. Raft reports an entry or a snapshot before it is
+Invariant: the lineage takes no fact that contradicts it. Raft reports an entry or a snapshot before it is
 applied, so the image never follows another history. See docs/design/recovery.md.
 """
 

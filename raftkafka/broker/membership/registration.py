@@ -1,6 +1,6 @@
 """Registers this broker, sends its heartbeats and tracks its lease to lead.
 
-Layer 3. A leader that has not reached the controller for longer than the session time-out stops acknowledging, because
+A leader that has not reached the controller for longer than the session time-out stops acknowledging, because
 the controller may have fenced it and elected another (I2). The lease has the same length however slow the cluster is,
 because a new controller knows nothing of its predecessor's back-off (I19).
 """

@@ -1,1 +1,1 @@
-"""Layer 3: the replicas on this broker, their roles, and the requests that wait for them."""
+"""The replicas on this broker, their roles, and the requests that wait for them."""

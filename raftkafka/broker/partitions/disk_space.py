@@ -1,6 +1,6 @@
 """Tracks whether a log directory's disk is full, and logs each change once.
 
-Layer 3. A full disk is not a failure: its data can be read, and a write that was refused has changed nothing. While it
+A full disk is not a failure: its data can be read, and a write that was refused has changed nothing. While it
 is full, its replicas give up leadership and leave the ISR if other replicas are in sync (see `Partition.lacks_space`).
 The disk must regain a margin of free space, so that leadership does not flap when retention frees a little.
 A replica that moves here never uses that margin, so a move cannot fill the disk while the controller is away. It

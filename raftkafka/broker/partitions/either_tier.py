@@ -1,4 +1,4 @@
-"""Reads a partition's records from the tier that has them. Layer 3. Invariant (O6): their aborts come from the same one."""
+"""Reads a partition's records from the tier that has them. Invariant (O6): their aborts come from the same one."""
 
 from __future__ import annotations
 

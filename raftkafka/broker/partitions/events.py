@@ -1,6 +1,6 @@
 """Logs what has happened to the partitions of this node, in one line for many partitions.
 
-Layer 3. A failover changes thousands of partitions in several steps. The steps of one second are compared later and in
+A failover changes thousands of partitions in several steps. The steps of one second are compared later and in
 slices, so logging does not delay the failover. `rk why` has the history of a single partition.
 """
 

@@ -1,6 +1,6 @@
 """Decides whether a replica is fit to lead, to fetch and to stay in the ISR, given the state of its log and its disk.
 
-Layer 3. The node's heartbeats report the unfit replicas, and the controller then moves their duties to other replicas.
+The node's heartbeats report the unfit replicas, and the controller then moves their duties to other replicas.
 """
 
 from __future__ import annotations

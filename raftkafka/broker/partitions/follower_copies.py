@@ -1,6 +1,6 @@
 """What the followers of a tiered partition may still have of records that the store and the leader have lost.
 
-Layer 3, on the leader. Invariant: no message advises deleting records while a replica has them, or has not said whether it does.
+Runs on the leader. Invariant: no message advises deleting records while a replica has them, or has not said whether it does.
 """
 
 from __future__ import annotations

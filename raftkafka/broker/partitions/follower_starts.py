@@ -1,4 +1,4 @@
-"""Tracks how far the followers of a partition have deleted their records (KIP-107). Layer 3."""
+"""Tracks how far the followers of a partition have deleted their records (KIP-107)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Makes the log of a replica continue its head. Layer 3.
+"""Makes the log of a replica continue its head.
 
 Invariant (O3): the object store is never truncated. A leader that lacks what was uploaded, as after an unclean election,
 gives up its own records instead. An election cannot wait for a search in the store, so their files stay on the disk (O4).

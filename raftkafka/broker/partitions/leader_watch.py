@@ -1,4 +1,4 @@
-"""Ends the wait for another broker's write once that broker no longer leads the partition. Layer 3.
+"""Ends the wait for another broker's write once that broker no longer leads the partition.
 
 A frozen or unreachable broker keeps its connections open, and a timeout cannot tell it from one whose disk is slow.
 """

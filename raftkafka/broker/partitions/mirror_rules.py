@@ -1,4 +1,4 @@
-"""What changes for a partition while a link writes it, and after its promotion (docs/design/links.md). Layer 3."""
+"""What changes for a partition while a link writes it, and after its promotion (docs/design/links.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a partition needs of the object store. Layer 3. `services.tiering` implements it.
+"""What a partition needs of the object store. `services.tiering` implements it.
 
 Every method that meets a failing store raises ApiError with KAFKA_STORAGE_ERROR, which clients retry (O7).
 """

@@ -1,7 +1,4 @@
-"""The table of partitions that this node holds, and queries over all of them.
-
-Layer 3.
-"""
+"""The table of partitions that this node holds, and queries over all of them."""
 
 from __future__ import annotations
 

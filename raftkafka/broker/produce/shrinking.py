@@ -1,4 +1,4 @@
-"""Makes the smaller forms of a batch in a thread, one at a time. Layer 3."""
+"""Makes the smaller forms of a batch in a thread, one at a time."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Layer 3: followers that fetch from their leaders, and leaders that keep their in-sync replicas."""
+"""Followers that fetch from their leaders, and leaders that keep their in-sync replicas."""

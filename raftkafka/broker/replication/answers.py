@@ -1,6 +1,6 @@
 """Applies a leader's fetch response to the logs of a follower: appends, truncates, or starts again at another offset.
 
-Layer 3. `storage.replica.follower` decides where. Invariants: records that the leader has not deleted are truncated only by
+`storage.replica.follower` decides where. Invariants: records that the leader has not deleted are truncated only by
 leader epochs, never to the high watermark (KIP-101). The exception is a log that has missed a tombstone or a marker,
 which is copied again (I3). Records are applied only if the leader epoch and the log end are still those of the request.
 

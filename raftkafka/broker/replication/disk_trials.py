@@ -1,6 +1,6 @@
 """Lets partitions wait until the disk of their log directory has completed a write and a sync.
 
-Layer 3. A disk that has just paused looks sound for `disk.hang.timeout.ms`, and an idle one for ever. Only a call that
+A disk that has just paused looks sound for `disk.hang.timeout.ms`, and an idle one for ever. Only a call that
 begins now shows that it works. Each directory has its own task, so a disk that hangs holds up no other.
 """
 

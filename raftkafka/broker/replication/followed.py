@@ -1,6 +1,6 @@
 """The partitions that this node follows from one leader, and which of them the next fetch must list.
 
-Layer 3. Fetches are incremental (KIP-227). Each examines only the partitions touched since the last one. Idle partitions
+Fetches are incremental (KIP-227). Each examines only the partitions touched since the last one. Idle partitions
 are checked in slow rounds: their log start may have moved, or they may be offline. A session grows by up to `ROWS_MAX`
 partitions per request. Invariant: a partition with unsynced records stays touched, because the leader must learn when
 they are synced.

@@ -1,6 +1,6 @@
 """Lets the batches of all busy producers share one round of replication (docs/design/replication.md).
 
-Layer 3. A follower's fetch commits the previous round, and the producers that get their responses send again at once.
+A follower's fetch commits the previous round, and the producers that get their responses send again at once.
 A leader that answered the fetch immediately would just miss these batches. The producers would then form two groups
 that take turns, and each batch would wait for two rounds. So the leader waits until it has as many new appends as were
 uncommitted when the fetch arrived.

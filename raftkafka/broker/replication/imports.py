@@ -1,6 +1,6 @@
 """Keeps a follower from dropping a log that `rk log adopt` has imported and that the cluster has yet to commit.
 
-Layer 3. The other replicas seemed empty at the import, and one of them may lead. Imported batches have the leader epoch 0,
+The other replicas seemed empty at the import, and one of them may lead. Imported batches have the leader epoch 0,
 like the first records of a topic, so epochs cannot tell the two apart. The follower therefore compares the leader's first
 batch with its own before it reports a position.
 

@@ -1,6 +1,6 @@
 """ISR changes of the partitions that this broker leads: collected, proposed to the controller, one request at a time.
 
-Layer 3. A proposal is counted for the high watermark from the moment it is made (I5). The leader learns the outcome
+A proposal is counted for the high watermark from the moment it is made (I5). The leader learns the outcome
 only from the image, so a lost response cannot leave it with a different ISR.
 
 A leader takes the eligibility of another replica only once its own disk has answered, and ends the ELR only when it has

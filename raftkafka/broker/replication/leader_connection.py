@@ -1,6 +1,6 @@
 """The connection on which a follower fetches from one leader.
 
-Layer 3. Invariant: at most one fetch is in flight, apart from the request that interrupts ("calls back") it. The next
+Invariant: at most one fetch is in flight, apart from the request that interrupts ("calls back") it. The next
 request of a session completes a waiting one, so adding partitions never needs a full fetch.
 """
 

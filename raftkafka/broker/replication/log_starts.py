@@ -1,6 +1,6 @@
 """Makes the log starts of followers durable before their leaders hear of them.
 
-Layer 3. Invariant (I13): a follower reports only a log start that survives a crash. DeleteRecords succeeds on these
+Invariant (I13): a follower reports only a log start that survives a crash. DeleteRecords succeeds on these
 reports, so no later leader serves the deleted records again.
 """
 

@@ -1,6 +1,6 @@
 """The leader's side of replication: records how far a follower is, from the rows of its fetch session.
 
-Layer 3. Invariant: a fetch offset counts as progress only in the leader's current epoch, and only if both logs agree up
+Invariant: a fetch offset counts as progress only in the leader's current epoch, and only if both logs agree up
 to that offset (I3).
 """
 

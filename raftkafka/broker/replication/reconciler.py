@@ -1,6 +1,6 @@
 """Brings this node's partitions in line with the image: open, lead, follow, delete.
 
-Layer 3. The image is the desired state; the replica table is the actual state. Open logs change role in the loop
+The image is the desired state; the replica table is the actual state. Open logs change role in the loop
 iteration that applies the change, so failover is not delayed. Thousands of changes are handled in slices,
 starting with the partitions that this node leads, because other nodes wait for them. Partitions that need disk work
 (opening, deleting) are marked dirty for a single worker, so a burst of changes costs one pass per partition.

@@ -1,6 +1,6 @@
 """Judges a follower's log that ends where the leader's begins. The leader then has no epochs to compare it with.
 
-Layer 3. It changes nothing. Invariant (I3): a follower continues only records that are known to be the leader's.
+It changes nothing. Invariant (I3): a follower continues only records that are known to be the leader's.
 """
 
 from __future__ import annotations

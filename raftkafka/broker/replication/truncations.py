@@ -1,6 +1,6 @@
 """Prepares deep truncations in the background, one log at a time.
 
-Layer 3. A truncation is one atomic step, and needs the producer state at the new log end. If that means reading the log,
+A truncation is one atomic step, and needs the producer state at the new log end. If that means reading the log,
 the fetcher pauses the partition and asks again. The leader then repeats where the logs diverge.
 """
 

@@ -1,1 +1,1 @@
-"""Responses that a handler cannot give at once, or gives only for a part of a request. Layer 3."""
+"""Responses that a handler cannot give at once, or gives only for a part of a request."""

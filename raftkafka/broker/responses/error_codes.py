@@ -1,4 +1,4 @@
-"""Finds the error code of a response, wherever its rows have it. Layer 3.
+"""Finds the error code of a response, wherever its rows have it.
 
 The types of the fields say where to look: every `ErrorCode`, at any depth, is an error unless `_NOT_ERRORS` lists it.
 """

@@ -1,4 +1,4 @@
-"""Refuses some rows of a request, such as partitions or groups, and passes the others to the handler. Layer 3."""
+"""Refuses some rows of a request, such as partitions or groups, and passes the others to the handler."""
 
 from __future__ import annotations
 

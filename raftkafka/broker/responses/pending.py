@@ -1,4 +1,4 @@
-"""The result of a request: a response, nothing, or a `Pending` response. Layer 3.
+"""The result of a request: a response, nothing, or a `Pending` response.
 
 Invariant: cancelling a pending response ends a pure wait, but it never interrupts a handler that has effects.
 """

@@ -1,4 +1,4 @@
-"""The deadlines of waiting requests. They share one timer, because nearly all of them end long before theirs. Layer 3."""
+"""The deadlines of waiting requests. They share one timer, because nearly all of them end long before theirs."""
 
 from __future__ import annotations
 

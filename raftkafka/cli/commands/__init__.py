@@ -1,4 +1,4 @@
-"""The list of all `rk` commands. A command's module is imported on first use. Layer 5."""
+"""The list of all `rk` commands. A command's module is imported on first use."""
 
 from __future__ import annotations
 

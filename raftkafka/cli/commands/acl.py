@@ -1,4 +1,4 @@
-"""`rk acl`: manage access control lists. Layer 5."""
+"""`rk acl`: manage access control lists."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk apply`: make a cluster match a cluster file. Layer 5."""
+"""`rk apply`: make a cluster match a cluster file."""
 
 from __future__ import annotations
 

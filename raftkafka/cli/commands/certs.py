@@ -1,4 +1,4 @@
-"""`rk certs`: issues node and client certificates from a private CA. Layer 5.
+"""`rk certs`: issues node and client certificates from a private CA.
 
 A directory holds the CA: every client needs `ca.pem`, and `ca-key.pem` stays secret. Each certificate is one PEM file
 that includes its key; Kafka, librdkafka and Python all read this format. Reissuing replaces the file atomically, and

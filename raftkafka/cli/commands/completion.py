@@ -1,4 +1,4 @@
-"""`rk completion`: shell completion scripts. Layer 5."""
+"""`rk completion`: shell completion scripts."""
 
 from __future__ import annotations
 

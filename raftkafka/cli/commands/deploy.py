@@ -1,4 +1,4 @@
-"""The options and the output of `rk deploy`. Layer 5."""
+"""The options and the output of `rk deploy`."""
 
 from __future__ import annotations
 

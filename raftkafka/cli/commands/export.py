@@ -1,4 +1,4 @@
-"""`rk export`: print a cluster file. Layer 5."""
+"""`rk export`: print a cluster file."""
 
 from __future__ import annotations
 

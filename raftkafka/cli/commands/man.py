@@ -1,4 +1,4 @@
-"""`rk man`: the manual page, generated from the commands so that it is always current. Layer 5."""
+"""`rk man`: the manual page, generated from the commands so that it is always current."""
 
 from __future__ import annotations
 

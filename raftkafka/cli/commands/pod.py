@@ -1,4 +1,4 @@
-"""The subcommands of `rk pod`. Each takes the directory at which the chart's ConfigMap is mounted. Layer 5."""
+"""The subcommands of `rk pod`. Each takes the directory at which the chart's ConfigMap is mounted."""
 
 from __future__ import annotations
 

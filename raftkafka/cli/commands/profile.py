@@ -1,4 +1,4 @@
-"""`rk profile`: names for clusters. Layer 5. It prints nothing of a properties file but the servers."""
+"""`rk profile`: names for clusters. It prints nothing of a properties file but the servers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk rebuild`: rebuild a cluster from copies of its directories, or recover a node without Raft files. Layer 5.
+"""`rk rebuild`: rebuild a cluster from copies of its directories, or recover a node without Raft files.
 
 The nodes must be stopped. See ops/runbooks/restore-from-copies.md for the procedure. `cli/spelling.py` keeps the
 earlier name, `rk restore`, for scripts.

@@ -1,4 +1,4 @@
-"""`rk up`: runs a cluster on this machine. Layer 5."""
+"""`rk up`: runs a cluster on this machine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk why`: the causes of the present state. Layer 5."""
+"""`rk why`: the causes of the present state."""
 
 from __future__ import annotations
 

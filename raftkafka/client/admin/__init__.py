@@ -1,4 +1,4 @@
-"""The admin client: topics, configs, groups, quotas, reassignments. Layer 3."""
+"""The admin client: topics, configs, groups, quotas, reassignments."""
 
 from raftkafka.client.admin.admin import Admin
 

@@ -1,4 +1,4 @@
-"""Gives partitions the replicas that they need to survive the stop of a node. Layer 3.
+"""Gives partitions the replicas that they need to survive the stop of a node.
 
 Invariant: a plan only adds replicas, and only on disks that have room for them.
 """

@@ -1,4 +1,4 @@
-"""Administration of topics and the cluster; other subjects have their own modules. Layer 3.
+"""Administration of topics and the cluster; other subjects have their own modules.
 
 Any node accepts a request and forwards it to the controller if needed. Errors are `ApiError`s with the broker's
 message. A request that changes state is sent once: if its response is lost, a `RaftKafkaError` reports an unknown

@@ -1,4 +1,4 @@
-"""The calls of `Admin` that its own parts make: redrives, and the topics for jobs. Layer 3."""
+"""The calls of `Admin` that its own parts make: redrives, and the topics for jobs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The topics that a question or a plan is about. Layer 3.
+"""The topics that a question or a plan is about.
 
 Another client may delete a topic and create it again before the change is made. Invariant: the change spares the new topic.
 """

@@ -1,4 +1,4 @@
-"""Backups and restores, for administrators. Layer 3. The nodes read the store, so the client needs no access to it."""
+"""Backups and restores, for administrators. The nodes read the store, so the client needs no access to it."""
 
 from __future__ import annotations
 

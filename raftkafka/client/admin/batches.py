@@ -1,4 +1,4 @@
-"""Reads the batches of a log as they are stored, with markers and with aborted or open transactions. Layer 3."""
+"""Reads the batches of a log as they are stored, with markers and with aborted or open transactions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tells which records a change of configs would let the brokers delete, for `rk` and the console to ask. Layer 3.
+"""Tells which records a change of configs would let the brokers delete, for `rk` and the console to ask.
 
 The rules are those of `rk apply`. A shorter local retention is left out, because the object store keeps those records.
 """

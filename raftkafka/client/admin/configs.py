@@ -1,4 +1,4 @@
-"""Builds config requests and interprets their responses. Layer 3."""
+"""Builds config requests and interprets their responses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Requests that the controller serves and that are harmless to repeat. Layer 3."""
+"""Requests that the controller serves and that are harmless to repeat."""
 
 from __future__ import annotations
 

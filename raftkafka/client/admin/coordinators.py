@@ -1,4 +1,4 @@
-"""What the calls about consumer groups and share groups have in common. Layer 3.
+"""What the calls about consumer groups and share groups have in common.
 
 Each call looks up the group's coordinator, and repeats the lookup if the coordinator moves.
 """

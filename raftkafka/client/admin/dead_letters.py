@@ -1,4 +1,4 @@
-"""Reads a share group's dead letters, and the records that they name (KIP-1191). Layer 3.
+"""Reads a share group's dead letters, and the records that they name (KIP-1191).
 
 Apache Kafka's letters have neither the headers of their record nor raftkafka's own `topic.id`, `omitted` and error.
 """

@@ -1,4 +1,4 @@
-"""Asks every broker for its part of a list. Layer 3.
+"""Asks every broker for its part of a list.
 
 Invariant: a list is whole, or the caller is told. A broker that leaves hands its part to others, which may have answered
 already. So the answers count only if all brokers that any of them knows have answered in the same round.

@@ -1,4 +1,4 @@
-"""The offsets and sizes of partitions, from the brokers that answer in time. Layer 3."""
+"""The offsets and sizes of partitions, from the brokers that answer in time."""
 
 from __future__ import annotations
 

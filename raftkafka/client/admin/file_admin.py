@@ -1,4 +1,4 @@
-"""The requests that only `rk apply` sends. Layer 3."""
+"""The requests that only `rk apply` sends."""
 
 from __future__ import annotations
 

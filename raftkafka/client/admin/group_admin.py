@@ -1,4 +1,4 @@
-"""Group administration: list, describe, delete, and change committed offsets. Layer 3.
+"""Group administration: list, describe, delete, and change committed offsets.
 
 The implementation is imported on first use: most `rk` commands need only topics.
 """

@@ -1,4 +1,4 @@
-"""Groups as administrators see them. Layer 3."""
+"""Groups as administrators see them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds the members that keep a group of type `consumer` from becoming stable. Layer 3, pure."""
+"""Finds the members that keep a group of type `consumer` from becoming stable. Pure."""
 
 from __future__ import annotations
 

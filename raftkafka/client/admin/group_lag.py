@@ -1,4 +1,4 @@
-"""Computes a group's lag from its committed offsets and the log end offsets. Layer 3."""
+"""Computes a group's lag from its committed offsets and the log end offsets."""
 
 from __future__ import annotations
 

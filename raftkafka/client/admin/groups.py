@@ -1,4 +1,4 @@
-"""The implementation of `group_admin.GroupAdministration`, imported on first use. Layer 3."""
+"""The implementation of `group_admin.GroupAdministration`, imported on first use."""
 
 from __future__ import annotations
 

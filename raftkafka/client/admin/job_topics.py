@@ -1,4 +1,4 @@
-"""Creates the topics for jobs: queues, retry topics and dead-letter topics. Layer 3.
+"""Creates the topics for jobs: queues, retry topics and dead-letter topics.
 
 Invariants: such a topic keeps what its group has not finished, from its creation on. A retention that an operator has
 chosen for an older topic stays. Each call can be repeated, and several processes may make it at once.

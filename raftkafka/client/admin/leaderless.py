@@ -1,4 +1,4 @@
-"""Fails a command whose result lacks the partitions without a leader, after it has printed the rest. Layer 3."""
+"""Fails a command whose result lacks the partitions without a leader, after it has printed the rest."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds the records of a returned site that the promoted site lacks, in one partition. Layer 3.
+"""Finds the records of a returned site that the promoted site lacks, in one partition.
 
 The logs are equal up to a *cut*. The promoted log goes on with a marker for each transaction that was open there, and
 then with new records. So the promoted site lacks all records from the cut on, and the earlier ones of these transactions.

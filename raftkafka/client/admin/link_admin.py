@@ -1,4 +1,4 @@
-"""Links, which make this cluster follow another one, for administrators. Layer 3.
+"""Links, which make this cluster follow another one, for administrators.
 
 The controller stores a link and the nodes copy by themselves. Only a promotion waits for them.
 """

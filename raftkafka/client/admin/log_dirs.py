@@ -1,4 +1,4 @@
-"""Log directories, for administrators: each broker is asked for its own. Layer 3."""
+"""Log directories, for administrators: each broker is asked for its own."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Asks about many groups or transactions, a few at a time. Layer 3.
+"""Asks about many groups or transactions, a few at a time.
 
 A task for each would hold the event loop, because all of them begin in the same iteration.
 """

@@ -1,4 +1,4 @@
-"""Targets for an offset reset, as in `kafka-consumer-groups --reset-offsets`. Layer 3, pure."""
+"""Targets for an offset reset, as in `kafka-consumer-groups --reset-offsets`. Pure."""
 
 from __future__ import annotations
 

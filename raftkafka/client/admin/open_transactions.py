@@ -1,4 +1,4 @@
-"""Finds open transactions in partitions and matches them with their coordinators' state. Layer 3.
+"""Finds open transactions in partitions and matches them with their coordinators' state.
 
 An open transaction holds back the last stable offset. A transaction that no coordinator knows is hanging: it stays open
 until an operator ends it.

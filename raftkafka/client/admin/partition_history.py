@@ -1,4 +1,4 @@
-"""Formats the history of a partition as text. Layer 3, pure."""
+"""Formats the history of a partition as text. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Derives the SCRAM credential that the broker receives instead of a password. Layer 3."""
+"""Derives the SCRAM credential that the broker receives instead of a password."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The Raft voters and the feature level, for administrators. Layer 3."""
+"""The Raft voters and the feature level, for administrators."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Interprets responses to client quota requests. Layer 3."""
+"""Interprets responses to client quota requests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Converts reassignments and elections between the public types and protocol messages. Layer 3."""
+"""Converts reassignments and elections between the public types and protocol messages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Sends a share group's dead letters back to it, through its retry topics. Layer 3.
+"""Sends a share group's dead letters back to it, through its retry topics.
 
 Invariant: the stored progress passes a letter only after its record is acknowledged, or the letter is reported as
 skipped. A run that is killed therefore repeats at most one page of letters, and loses none. A page is sent only in

@@ -1,4 +1,4 @@
-"""Makes the record that a dead letter stands for, from its copy or from the log. Layer 3."""
+"""Makes the record that a dead letter stands for, from its copy or from the log."""
 
 from __future__ import annotations
 

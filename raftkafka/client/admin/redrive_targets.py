@@ -1,4 +1,4 @@
-"""The retry topics to which a redrive sends. Layer 3.
+"""The retry topics to which a redrive sends.
 
 Invariant: nothing is sent while the group's members read a topic without its retry topic, as Kafka's clients do unless
 they are told to, or while the group might skip what is sent. The letters would be passed, and their jobs would not run.

@@ -1,4 +1,4 @@
-"""Lets one redrive of a group send at a time, and stores the progress. Layer 3.
+"""Lets one redrive of a group send at a time, and stores the progress.
 
 A run holds the *turn* while it is a member of the share group `GROUP.redrive`, so the lock needs no further right.
 

@@ -1,4 +1,4 @@
-"""Turns the error codes of responses into exceptions. Layer 3."""
+"""Turns the error codes of responses into exceptions."""
 
 from __future__ import annotations
 

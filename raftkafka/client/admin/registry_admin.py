@@ -1,4 +1,4 @@
-"""The cluster's schema registry, reached with the client's own connection and login. Layer 3."""
+"""The cluster's schema registry, reached with the client's own connection and login."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Words why the replicas of a partition are offline, and the one step that helps. Layer 3, pure."""
+"""Words why the replicas of a partition are offline, and the one step that helps. Pure."""
 
 from __future__ import annotations
 

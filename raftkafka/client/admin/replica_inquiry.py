@@ -1,4 +1,4 @@
-"""Asks a cluster what the advice for a partition's offline replicas needs. Layer 3."""
+"""Asks a cluster what the advice for a partition's offline replicas needs."""
 
 from __future__ import annotations
 

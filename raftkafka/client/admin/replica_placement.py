@@ -1,4 +1,4 @@
-"""Proposes an even placement of partitions over chosen brokers, with as few copies as possible. Layer 3.
+"""Proposes an even placement of partitions over chosen brokers, with as few copies as possible.
 
 The controller's planner does the work. Here it sees only the given partitions, and not their sizes.
 """

@@ -1,4 +1,4 @@
-"""Plans the reassignments that give a topic another replication factor. Layer 3, pure.
+"""Plans the reassignments that give a topic another replication factor. Pure.
 
 Invariants: a partition either gains or loses replicas, so no kept replica is copied. A partition keeps its leader, and
 loses a replica that is in sync only when no other is left to drop. No plan lowers what `min.insync.replicas` promises.

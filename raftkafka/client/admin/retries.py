@@ -1,4 +1,4 @@
-"""Sends a request of the admin client to any node, until one gives a usable response. Layer 3.
+"""Sends a request of the admin client to any node, until one gives a usable response.
 
 Invariant (I18): a request that may have taken effect is sent again only if its caller allows that.
 """

@@ -1,4 +1,4 @@
-"""Collects the facts for `metadata.risks`. Layer 3."""
+"""Collects the facts for `metadata.risks`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds schedules, and sums up what the leaders of their partitions say. Layer 3.
+"""Finds schedules, and sums up what the leaders of their partitions say.
 
 A report is most needed while something is broken. So a partition without an answer is a part of the result, and hides no other.
 """

@@ -1,4 +1,4 @@
-"""The records that wait in schedules, for administrators. Layer 3."""
+"""The records that wait in schedules, for administrators."""
 
 from __future__ import annotations
 

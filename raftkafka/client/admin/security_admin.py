@@ -1,4 +1,4 @@
-"""Users and access control lists, for administrators. Layer 3."""
+"""Users and access control lists, for administrators."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Collects for display what a share group has lost, and how long its records wait. Layer 3."""
+"""Collects for display what a share group has lost, and how long its records wait."""
 
 from __future__ import annotations
 

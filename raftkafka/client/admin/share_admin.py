@@ -1,4 +1,4 @@
-"""Share group administration: members, start offsets, unfinished records and dead letters. Layer 3.
+"""Share group administration: members, start offsets, unfinished records and dead letters.
 
 The implementation is imported on first use: most `rk` commands need only topics.
 """

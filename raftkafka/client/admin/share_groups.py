@@ -1,4 +1,4 @@
-"""The calls of `share_admin.ShareAdministration` to coordinators and leaders, imported on first use. Layer 3."""
+"""The calls of `share_admin.ShareAdministration` to coordinators and leaders, imported on first use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Replication throttles, set when a reassignment starts and cleared when it is verified (KIP-73). Layer 3.
+"""Replication throttles, set when a reassignment starts and cleared when it is verified (KIP-73).
 
 They limit traffic out of the existing replicas and into the new ones. ISR members are never throttled.
 """

@@ -1,6 +1,6 @@
 """Creates, grows and deletes topics, and waits while the quota `controller_mutation_rate` refuses them (KIP-599).
 
-Layer 3. Invariant (I18): only topics that the controller has refused are sent again.
+Invariant (I18): only topics that the controller has refused are sent again.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Transaction administration: list, describe, end. Layer 3.
+"""Transaction administration: list, describe, end.
 
 The implementation is imported on first use: most `rk` commands need only topics.
 """

@@ -1,4 +1,4 @@
-"""Ends open transactions after checking their state. Layer 3."""
+"""Ends open transactions after checking their state."""
 
 from __future__ import annotations
 

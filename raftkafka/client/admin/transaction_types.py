@@ -1,4 +1,4 @@
-"""Transactions as administrators see them. Layer 3, pure."""
+"""Transactions as administrators see them. Pure."""
 
 from __future__ import annotations
 

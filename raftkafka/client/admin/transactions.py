@@ -1,4 +1,4 @@
-"""The implementation of `transaction_admin.TransactionAdministration`, imported on first use. Layer 3."""
+"""The implementation of `transaction_admin.TransactionAdministration`, imported on first use."""
 
 from __future__ import annotations
 

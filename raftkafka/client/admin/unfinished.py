@@ -1,4 +1,4 @@
-"""Collects the unfinished records of a share group for display. Layer 3."""
+"""Collects the unfinished records of a share group for display."""
 
 from __future__ import annotations
 

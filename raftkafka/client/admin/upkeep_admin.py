@@ -1,4 +1,4 @@
-"""Balancing the cluster, and draining and removing brokers, for administrators. Layer 3.
+"""Balancing the cluster, and draining and removing brokers, for administrators.
 
 The controller stores each goal and pursues it by itself, so the methods return as soon as the goal is stored. Repeating
 these requests is harmless, so they are sent again after a lost response or a change of the controller.

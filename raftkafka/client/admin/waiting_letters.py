@@ -1,4 +1,4 @@
-"""The dead letters of a share group that were not sent back yet. Layer 3.
+"""The dead letters of a share group that were not sent back yet.
 
 The progress of redrives is the start offsets of a second share group, `GROUP.redrive`, in the dead-letter topic. That
 group reads nothing. Committed offsets would not do: they expire, and the letters may be kept for longer.

@@ -1,4 +1,4 @@
-"""Connections to brokers, and which broker to ask. Layer 3."""
+"""Connections to brokers, and which broker to ask."""
 
 from raftkafka.client.connection.connection import (
     RESPONSE_MAX_BYTES,

@@ -1,4 +1,4 @@
-"""Broker addresses and their parsing. Layer 3, pure."""
+"""Broker addresses and their parsing. Pure."""
 
 from __future__ import annotations
 

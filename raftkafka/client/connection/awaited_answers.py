@@ -1,4 +1,4 @@
-"""Detects overdue responses from leaders. Layer 3.
+"""Detects overdue responses from leaders.
 
 A suspended process or a partitioned machine keeps its connections open. Waiting for the request timeout would stall its
 partitions for half a minute, long after a new leader was elected.

@@ -1,4 +1,4 @@
-"""A connection for threads that have no event loop: one request at a time, and the caller waits. Layer 3."""
+"""A connection for threads that have no event loop: one request at a time, and the caller waits."""
 
 from __future__ import annotations
 

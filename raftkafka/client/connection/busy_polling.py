@@ -1,4 +1,4 @@
-"""Busy polling on the system's clock and scheduler. Layer 3."""
+"""Busy polling on the system's clock and scheduler."""
 
 from __future__ import annotations
 

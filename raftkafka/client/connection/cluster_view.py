@@ -1,4 +1,4 @@
-"""The client's metadata cache: brokers, topics, leaders and their epochs. Layer 3, pure.
+"""The client's metadata cache: brokers, topics, leaders and their epochs. Pure.
 
 Responses come from any node, and some nodes lag. Invariant: for one topic id, a partition's leader epoch never
 decreases.

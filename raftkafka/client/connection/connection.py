@@ -1,4 +1,4 @@
-"""One pipelined connection to a broker, driven by the sans-IO `wire.session.ClientSession`. Layer 3.
+"""One pipelined connection to a broker, driven by the sans-IO `wire.session.ClientSession`.
 
 Invariants: responses resolve in request order. Every request ends with a response, a timeout or a closed connection.
 While responses are pending, all requests of one loop iteration go out in one `writelines`. Records are not copied.

@@ -1,4 +1,4 @@
-"""Finds the coordinator of a group or transactional id and sends requests to it. Layer 3.
+"""Finds the coordinator of a group or transactional id and sends requests to it.
 
 The coordinator is the leader of a partition of `__consumer_offsets` or `__transaction_state`, so it can move. If a
 response reports a move or no response arrives, the next request looks it up again. While a response is overdue, the

@@ -1,4 +1,4 @@
-"""Tells a raftkafka node from another Kafka broker, until a client has had its first answer. Layer 3.
+"""Tells a raftkafka node from another Kafka broker, until a client has had its first answer.
 
 Apache Kafka closes a connection that speaks the native protocol. So does a node that expects TLS or a login. After such a
 hang-up, the next attempt sends ApiVersions in both protocols: a node answers both or neither, even before a login.

@@ -1,4 +1,4 @@
-"""A token from an issuer, and how long a client uses it. Layer 3."""
+"""A token from an issuer, and how long a client uses it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The client side of SASL: one message exchange per mechanism. Layer 3."""
+"""The client side of SASL: one message exchange per mechanism."""
 
 from __future__ import annotations
 

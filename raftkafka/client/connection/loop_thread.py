@@ -1,4 +1,4 @@
-"""Refuses calls that do not come from the event loop of a client. Layer 3.
+"""Refuses calls that do not come from the event loop of a client.
 
 A client has no locks, and another thread cannot wake its loop. Such a call would seem to succeed, and do nothing.
 """

@@ -1,4 +1,4 @@
-"""Decides when a partition that the application requests does not exist. Layer 3, pure: time is an argument.
+"""Decides when a partition that the application requests does not exist. Pure: time is an argument.
 
 A newly added partition may be missing from the view because the queried node lags. A partition is therefore rejected
 only if it is still missing after further refreshes.

@@ -1,4 +1,4 @@
-"""Connects to hosts by name, however slow the name server is. Layer 3.
+"""Connects to hosts by name, however slow the name server is.
 
 The event loop's own lookup ends with the caller's timeout, so a caller that is less patient than the name server never
 connects, and its abandoned lookups fill a thread pool that other work needs. Here a name has at most one lookup under

@@ -1,4 +1,4 @@
-"""Functions of OpenSSL that Python's ssl module does not offer, called in the library that it has loaded. Layer 3.
+"""Functions of OpenSSL that Python's ssl module does not offer, called in the library that it has loaded.
 
 A Python that links OpenSSL statically may hide these functions. They are then left out with a warning.
 """

@@ -1,4 +1,4 @@
-"""A client's open connections by address and purpose, and hedged attempts across addresses. Layer 3."""
+"""A client's open connections by address and purpose, and hedged attempts across addresses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Says why a client refuses a broker's certificate, and what mends that. Layer 3."""
+"""Says why a client refuses a broker's certificate, and what mends that."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Refuses a node of a release before 0.6.0. Layer 3.
+"""Refuses a node of a release before 0.6.0.
 
 Such a node lacks some requests, and closes the connection at some fields. Invariant: a client sends it no request besides
 the login and ApiVersions, so no other code of the clients or tools needs to know these releases.

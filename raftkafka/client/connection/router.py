@@ -1,4 +1,4 @@
-"""Routes requests to brokers and keeps the view of the cluster up to date. Layer 3.
+"""Routes requests to brokers and keeps the view of the cluster up to date.
 
 Only one metadata refresh runs at a time. It queries several nodes, staggered, so a dead or suspended node only delays
 it by a fraction of a second. Consecutive refreshes back off to avoid flooding a leaderless cluster. The backoff resets

@@ -1,4 +1,4 @@
-"""TLS and login options, named as in Kafka's Python clients. Layer 3."""
+"""TLS and login options, named as in Kafka's Python clients."""
 
 from __future__ import annotations
 

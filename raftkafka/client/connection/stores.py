@@ -1,4 +1,4 @@
-"""Reads the keystore and the truststore that settings name, for clients and for listeners. Layer 3.
+"""Reads the keystore and the truststore that settings name, for clients and for listeners.
 
 Functions raise ConfigurationError, which names the store and the problem.
 """

@@ -1,4 +1,4 @@
-"""Builds client TLS contexts from Kafka's settings; listeners reuse the common parts. Layer 3.
+"""Builds client TLS contexts from Kafka's settings; listeners reuse the common parts.
 
 Python's ssl reads keys only from files. An unencrypted key never reaches a disk: on Linux the file is in memory, and
 elsewhere the key is encrypted with a one-time password.

@@ -1,6 +1,6 @@
 """Gets the tokens of OAUTHBEARER for a client id and its secret (RFC 6749, section 4.4), and shares them (KIP-255).
 
-Layer 3. Nodes use this with what a link has stored, so it reads no file, and its errors hold no secret. Invariants: one
+Nodes use this with what a link has stored, so it reads no file, and its errors hold no secret. Invariants: one
 request is in flight at a time. A token serves all connections until it nears its end, and until its very end while the
 issuer fails. Neither a failing issuer nor a broker that refuses tokens causes more requests than the back-off allows.
 """

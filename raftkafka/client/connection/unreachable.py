@@ -1,4 +1,4 @@
-"""Warns when a broker is unreachable at its advertised address. Layer 3.
+"""Warns when a broker is unreachable at its advertised address.
 
 The client retries indefinitely, so a wrong `advertised.listeners` would otherwise stall it silently.
 """

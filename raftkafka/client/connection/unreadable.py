@@ -1,4 +1,4 @@
-"""Warns why a broker cannot read from its object store. Layer 3. Readers retry, and the refusal has no message."""
+"""Warns why a broker cannot read from its object store. Readers retry, and the refusal has no message."""
 
 from __future__ import annotations
 

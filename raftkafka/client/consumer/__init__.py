@@ -1,4 +1,4 @@
-"""The consumer, alone or as a member of a group. Layer 3."""
+"""The consumer, alone or as a member of a group."""
 
 from raftkafka.client.consumer.consumer import DEFAULT_STRATEGY, Consumer
 

@@ -1,4 +1,4 @@
-"""Tells a coroutine method which code has called it. Layer 3.
+"""Tells a coroutine method which code has called it.
 
 `asyncio.wait_for`, `shield` and `gather` run a coroutine in a task of their own, which does not see the exception that
 the caller is handling. So the caller is noted at the call, before the coroutine runs.

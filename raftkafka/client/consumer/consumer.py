@@ -1,4 +1,4 @@
-"""The public consumer, with manually assigned partitions or as a member of a group. Layer 3.
+"""The public consumer, with manually assigned partitions or as a member of a group.
 
 Invariant: a partition's position is the offset after the last record returned, unless a `seek` or a reset moved it.
 Leader changes are invisible to the application. Commits cover only done records (`current`, `dispatch`) whose

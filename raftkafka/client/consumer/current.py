@@ -1,4 +1,4 @@
-"""The current records: those that the program has received from a `batch`, a poll or an `async for`. Layer 3.
+"""The current records: those that the program has received from a `batch`, a poll or an `async for`.
 
 Invariant: current records become done only when the code that received them comes back without an exception. In every
 other case their partitions go back, but never behind a commit. `Dispatch` does the same for the handlers of `run`.

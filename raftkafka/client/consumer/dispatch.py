@@ -1,4 +1,4 @@
-"""Calls a handler for each record of a consumer, for several partitions at once. Layer 3.
+"""Calls a handler for each record of a consumer, for several partitions at once.
 
 Invariants: a partition has at most one running handler, so its order holds. The handler's record is done when
 the handler returns, or commits it itself. The member gives up no partition while its handler

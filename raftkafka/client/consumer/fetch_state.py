@@ -1,4 +1,4 @@
-"""The fetch progress and errors of one assigned partition. Layer 3, pure."""
+"""The fetch progress and errors of one assigned partition. Pure."""
 
 from __future__ import annotations
 

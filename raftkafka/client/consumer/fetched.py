@@ -1,4 +1,4 @@
-"""The buffer of fetched, unread records of one partition. Layer 3, pure.
+"""The buffer of fetched, unread records of one partition. Pure.
 
 Invariant: every read method returns records in offset order, never below `position` and never twice. `position` skips
 transaction markers and aborted batches as soon as the record before them is read.

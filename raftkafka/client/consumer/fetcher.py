@@ -1,4 +1,4 @@
-"""Prefetches batches with one long poll per leader while the application reads. Layer 3.
+"""Prefetches batches with one long poll per leader while the application reads.
 
 When a fetch is sent, at most `max_partition_fetch_bytes` are buffered per partition and `fetch_max_bytes` in total,
 except for a single larger batch (KIP-74). A partition with a full buffer is left out of fetches. Those fetches use a

@@ -1,4 +1,4 @@
-"""One `async for` over a consumer. Layer 3.
+"""One `async for` over a consumer.
 
 Invariant: a record is done only when the loop that received it asks for the next one. Python does not tell an iterator
 whether `break` or an exception has left its loop, so both leave the last record undone.

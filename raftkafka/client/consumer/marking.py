@@ -1,4 +1,4 @@
-"""A consumer that can tell which of its records belong to open or aborted transactions. Layer 3.
+"""A consumer that can tell which of its records belong to open or aborted transactions.
 
 A transaction ends at its producer's next marker. If that is not among the fetched batches, the leader is asked, which
 needs only the right to read the topic. Records outside transactions cause no request.

@@ -1,4 +1,4 @@
-"""Finds the position of partitions that have none: their beginning or end, as the reset policy or a seek said. Layer 3."""
+"""Finds the position of partitions that have none: their beginning or end, as the reset policy or a seek said."""
 
 from __future__ import annotations
 

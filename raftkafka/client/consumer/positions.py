@@ -1,4 +1,4 @@
-"""Where a consumer reads: seeking, pausing, and looking offsets up. Layer 3."""
+"""Where a consumer reads: seeking, pausing, and looking offsets up."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The ways to read from a consumer, and what each read does first. Layer 3.
+"""The ways to read from a consumer, and what each read does first.
 
 Invariant: before a read takes records, those of the previous read are done or rewound, the event loop has had its turn,
 and the group has no pending work.

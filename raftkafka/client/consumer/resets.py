@@ -1,4 +1,4 @@
-"""Gives a new position to a partition that has lost its own, and says so. Layer 3.
+"""Gives a new position to a partition that has lost its own, and says so.
 
 Invariant: a consumer never skips or repeats records by its reset policy without a warning. "latest" says where a
 consumer begins. It skips no record that was written behind a position that the consumer has had.

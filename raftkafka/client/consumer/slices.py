@@ -1,4 +1,4 @@
-"""Lets the event loop run while a reader works through buffered records. Layer 3."""
+"""Lets the event loop run while a reader works through buffered records."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Layer 3: the records of tasks, and what programs, `rk jobs` and the console do with a job by its id."""
+"""The records of tasks, and what programs, `rk jobs` and the console do with a job by its id."""

@@ -1,4 +1,4 @@
-"""Checks that JSON can carry the arguments of a job, and notes which of its arrays are tuples. Layer 3, pure.
+"""Checks that JSON can carry the arguments of a job, and notes which of its arrays are tuples. Pure.
 
 Invariant: what passes the check arrives equal in value and in type. A subclass does not pass, because JSON would keep
 only what its base class has. Arrays are numbered in the order of their opening brackets.

@@ -1,4 +1,4 @@
-"""The record of a job: a JSON object with `id`, `task`, `args` and `kwargs`, in the topic of its queue. Layer 3, pure.
+"""The record of a job: a JSON object with `id`, `task`, `args` and `kwargs`, in the topic of its queue. Pure.
 
 Invariant: a task gets the values that were enqueued. Records outlive releases, so a reader ignores the fields that it
 does not know, and needs only these four.

@@ -1,4 +1,4 @@
-"""Cancels a job. Layer 3.
+"""Cancels a job.
 
 Invariant: a cancellation is reported only if the job will not start again. Either its schedule has dropped it, or no
 worker holds it `FRESH_S` after its mark was committed. A worker that gets it later has then read the mark, if it reads

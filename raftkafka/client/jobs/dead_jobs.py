@@ -1,4 +1,4 @@
-"""Retries or discards one dead job. Layer 3.
+"""Retries or discards one dead job.
 
 Both happen in a turn of the group's redrives, and leave a mark that later redrives heed. Invariant: a letter is marked as
 retried only after its copy is stored, so a crash in between repeats the job, and does not lose it.

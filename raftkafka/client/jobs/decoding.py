@@ -1,4 +1,4 @@
-"""Reads the JSON of a job, which any client may have written. Layer 3, pure.
+"""Reads the JSON of a job, which any client may have written. Pure.
 
 Invariant: what is read can be written as JSON again. Python's own limit of depth depends on the thread's stack, so with it
 a worker would run a job that `rk jobs` cannot show.

@@ -1,4 +1,4 @@
-"""Finds a job by its id, and follows it from record to record. Layer 3.
+"""Finds a job by its id, and follows it from record to record.
 
 A job moves from a schedule to its queue, and from there to retry topics and dead letters. Each record is written before
 the one that it replaces is finished. Invariant: a job counts as ended only if all its known records were finished, and a

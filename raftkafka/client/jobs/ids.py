@@ -1,4 +1,4 @@
-"""The ids of jobs, and what they tell about the place of a record. Layer 3, pure.
+"""The ids of jobs, and what they tell about the place of a record. Pure.
 
 A new id is a UUID of version 7 (RFC 9562), and its record has the id's time as its timestamp. An id only shortens a
 search: any string is a valid one.

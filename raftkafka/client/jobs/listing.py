@@ -1,4 +1,4 @@
-"""Lists the first jobs of a queue that are unfinished or dead. Layer 3."""
+"""Lists the first jobs of a queue that are unfinished or dead."""
 
 from __future__ import annotations
 

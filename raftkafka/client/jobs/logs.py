@@ -1,4 +1,4 @@
-"""Searches logs for the few records that contain given bytes. Layer 3.
+"""Searches logs for the few records that contain given bytes.
 
 Only a batch that has these bytes, or is compressed, is decoded. Invariant: a search sees each committed record once, and
 no record of a transaction that is aborted or still open.

@@ -1,4 +1,4 @@
-"""The marks of a queue: which jobs are cancelled, and which dead letters are settled. Layer 3.
+"""The marks of a queue: which jobs are cancelled, and which dead letters are settled.
 
 They are the records of the compacted topic `tasks-marks.QUEUE`, a stored format. The value is a JSON object with a `kind`,
 and the `topic`, `partition` and `offset` of the record that it is about. A mark lasts as long as that record.

@@ -1,4 +1,4 @@
-"""One queue, as one share group works on it. Layer 3."""
+"""One queue, as one share group works on it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a program learns about a job, from a cluster or from a test's queue. Layer 3."""
+"""What a program learns about a job, from a cluster or from a test's queue."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The results of a queue's jobs, in the topic `tasks-results.QUEUE`. Layer 3.
+"""The results of a queue's jobs, in the topic `tasks-results.QUEUE`.
 
 The key is that of the job's mark, and the value a JSON object, a stored format. It has `value`, and `tuples` as a job has
 them, or else the `error` why the value could not be stored.

@@ -1,4 +1,4 @@
-"""Tells the dead letters whose jobs `rk jobs` has retried or discarded one by one. Layer 3."""
+"""Tells the dead letters whose jobs `rk jobs` has retried or discarded one by one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is known about a job. Layer 3, pure."""
+"""What is known about a job. Pure."""
 
 from __future__ import annotations
 

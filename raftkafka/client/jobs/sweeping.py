@@ -1,4 +1,4 @@
-"""Removes the marks that no longer matter. Layer 3.
+"""Removes the marks that no longer matter.
 
 Invariant: a mark stays while the log has the record that it names, or while its job could start. Retention keeps an
 unfinished job, so its mark cannot expire before a worker has reached it.

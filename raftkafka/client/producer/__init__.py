@@ -1,4 +1,4 @@
-"""The producer. Layer 3."""
+"""The producer."""
 
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.producer.settings import IN_FLIGHT_MAX

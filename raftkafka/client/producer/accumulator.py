@@ -1,4 +1,4 @@
-"""Buffers unsent records in one queue per partition, under a shared memory limit. Layer 3.
+"""Buffers unsent records in one queue per partition, under a shared memory limit.
 
 Invariant: incomplete batches use at most `memory_max_bytes`, except for the header of a newly opened batch and for a
 single batch that exceeds the limit alone, and for what the handlers of a consumer overdraw.

@@ -1,4 +1,4 @@
-"""Records whose topic is not known yet, in the order they came. Layer 3.
+"""Records whose topic is not known yet, in the order they came.
 
 Invariant: a record waits at most `max_block_s` here, and none overtakes another of its topic.
 """

@@ -1,4 +1,4 @@
-"""Batches and the per-partition queue that holds them. Layer 3.
+"""Batches and the per-partition queue that holds them.
 
 Invariant: a queue's batches are sent and completed in order. A queue has several requests in flight only if the broker
 can detect a gap (see `sender`).

@@ -1,4 +1,4 @@
-"""A producer for code without asyncio. Layer 3.
+"""A producer for code without asyncio.
 
 Each process that sends has its own `ProducerThread`. Invariant: a forked child neither sends nor reports the records of
 its parent.

@@ -1,4 +1,4 @@
-"""Splits the values of `send_batch` into batches and tracks them with one future. Layer 3."""
+"""Splits the values of `send_batch` into batches and tracks them with one future."""
 
 from __future__ import annotations
 

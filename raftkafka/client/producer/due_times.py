@@ -1,4 +1,4 @@
-"""Turns the `delay` or `at` of a record into its schedule and its header. Layer 3, pure.
+"""Turns the `delay` or `at` of a record into its schedule and its header. Pure.
 
 Invariant: a due time is rounded up, so no record is due before the time that its sender has named.
 """

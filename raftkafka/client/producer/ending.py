@@ -1,4 +1,4 @@
-"""How long a producer that is ending waits for its records. Layer 3."""
+"""How long a producer that is ending waits for its records."""
 
 from __future__ import annotations
 

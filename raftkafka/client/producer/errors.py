@@ -1,4 +1,4 @@
-"""Errors of a transactional producer, by required action: rerun the transaction, stop, or query its outcome. Layer 3.
+"""Errors of a transactional producer, by required action: rerun the transaction, stop, or query its outcome.
 
 The client retries transient errors itself. `code` is Kafka's error code for the cause.
 """

@@ -1,4 +1,4 @@
-"""Fails queued batches when `delivery.timeout.ms` expires. Layer 3.
+"""Fails queued batches when `delivery.timeout.ms` expires.
 
 The message says whether the batch was ever sent: if it was, the outcome is unknown (I18).
 """

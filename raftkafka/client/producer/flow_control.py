@@ -1,4 +1,4 @@
-"""Admits a request to a leader when its connection is open and below the in-flight limit. Layer 3."""
+"""Admits a request to a leader when its connection is open and below the in-flight limit."""
 
 from __future__ import annotations
 

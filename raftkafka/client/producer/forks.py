@@ -1,4 +1,4 @@
-"""Takes the blocking producers of a process through its forks and its exit. Layer 3.
+"""Takes the blocking producers of a process through its forks and its exit.
 
 uWSGI forks without Python's hooks. So every entry calls `notice_fork` before it takes a lock, which may be inherited.
 """

@@ -1,4 +1,4 @@
-"""Lazily initialized futures of records. Layer 3.
+"""Lazily initialized futures of records.
 
 Most applications use few of the futures that `send` returns. The outcome is therefore stored once per batch, and a
 record's future is initialized on first use. Until then it only knows its place in the batch.

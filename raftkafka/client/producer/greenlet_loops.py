@@ -1,4 +1,4 @@
-"""Gives a greenlet a running event loop of its own. Layer 3.
+"""Gives a greenlet a running event loop of its own.
 
 Under gevent, a thread is a greenlet, but asyncio keeps one running loop and one current task for all greenlets of the
 system's thread. Any wait lets the others run, also in a callback or at the start of an executor's thread. Invariant: such

@@ -1,4 +1,4 @@
-"""Keeps logging handlers out of the thread of a `BlockingProducer`, because a handler may use that producer. Layer 3.
+"""Keeps logging handlers out of the thread of a `BlockingProducer`, because a handler may use that producer.
 
 Such a handler holds its lock while it waits for the producer's thread. So that thread must never wait for a handler: its
 lines, also those of a token provider or a callback, reach the handlers through a second thread.

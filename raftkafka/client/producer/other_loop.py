@@ -1,4 +1,4 @@
-"""Waits for a producer that runs in the event loop of another thread. Layer 3."""
+"""Waits for a producer that runs in the event loop of another thread."""
 
 from __future__ import annotations
 

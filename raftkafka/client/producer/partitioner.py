@@ -1,4 +1,4 @@
-"""Chooses a record's partition as the Java client does. Layer 3, pure: randomness is an argument."""
+"""Chooses a record's partition as the Java client does. Pure: randomness is an argument."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The public producer: takes records and returns futures of their offsets. Layer 3.
+"""The public producer: takes records and returns futures of their offsets.
 
 Records are written in order per partition: exactly once with idempotence, which is the default (KIP-98), otherwise at
 least once (see `sender`). After REQUEST_TIMED_OUT the outcome is unknown, unless the message says that the record was

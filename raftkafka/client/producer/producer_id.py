@@ -1,4 +1,4 @@
-"""The id and epoch under which a producer numbers its batches. Layer 3.
+"""The id and epoch under which a producer numbers its batches.
 
 An idempotent producer asks for an id once, when it is first needed. For a transactional one see `transactions`.
 """

@@ -1,4 +1,4 @@
-"""Runs a `Producer` in a thread of its own, and passes it the records of other threads. Layer 3.
+"""Runs a `Producer` in a thread of its own, and passes it the records of other threads.
 
 Callers check their records and reserve memory themselves, so a send never waits for the thread. Invariant: the future
 of each accepted record is resolved before the thread ends.

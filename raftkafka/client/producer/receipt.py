@@ -1,4 +1,4 @@
-"""The future of a record that a `BlockingProducer` has accepted. Layer 3."""
+"""The future of a record that a `BlockingProducer` has accepted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Puts the producer's accepted records into the queues of their partitions. Layer 3.
+"""Puts the producer's accepted records into the queues of their partitions.
 
 Invariant: a route is cached only while records may be sent, because a record with a cached route skips further checks.
 """

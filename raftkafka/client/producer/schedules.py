@@ -1,4 +1,4 @@
-"""Prepares the schedules of a producer's delayed records. Layer 3.
+"""Prepares the schedules of a producer's delayed records.
 
 Invariant: the producer writes a delayed record only to a topic that delivers it. An older cluster would create an
 ordinary topic for the schedule's name, so that name stays out of the router's requests until the schedule exists.

@@ -1,4 +1,4 @@
-"""Sends batches to partition leaders and requeues them after failures. Layer 3.
+"""Sends batches to partition leaders and requeues them after failures.
 
 Without idempotence, order holds because a partition has at most one request in flight. That request carries every ready
 batch, and the broker accepts or refuses them together. A failed request returns to the head of its queue and blocks the

@@ -1,4 +1,4 @@
-"""Checks the settings of a producer. Layer 3, pure."""
+"""Checks the settings of a producer. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decides in which threads a `BlockingProducer` raises a loss. Layer 3.
+"""Decides in which threads a `BlockingProducer` raises a loss.
 
 Invariant: a thread's flush raises for its own failed records, whatever other threads have been told. The end of the
 producer reports every loss that no flush has reported.

@@ -1,4 +1,4 @@
-"""Which queue the records of one topic go to. Layer 3."""
+"""Which queue the records of one topic go to."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The public transaction API: `async with producer.transaction()`, and Kafka's methods for the same steps. Layer 3."""
+"""The public transaction API: `async with producer.transaction()`, and Kafka's methods for the same steps."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The requests of a transactional producer to its coordinator: InitProducerId and EndTxn. Layer 3.
+"""The requests of a transactional producer to its coordinator: InitProducerId and EndTxn.
 
 Both are retried until a response arrives; the coordinator answers a retry with the same result.
 """

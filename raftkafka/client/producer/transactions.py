@@ -1,4 +1,4 @@
-"""The transactions of one producer, one after the other, and what their coordinator says. Layer 3.
+"""The transactions of one producer, one after the other, and what their coordinator says.
 
 Each transaction has an epoch of its own, which the answer to EndTxn gives (KIP-890), so a late request of one transaction is never part of the next.
 

@@ -1,1 +1,1 @@
-"""The consumer of a share group (KIP-932), which acknowledges each record. Layer 3."""
+"""The consumer of a share group (KIP-932), which acknowledges each record."""

@@ -1,4 +1,4 @@
-"""The public consumer of a share group. Layer 3.
+"""The public consumer of a share group.
 
 Invariant: only a handler that has returned, or a call of `acknowledge`, accepts a record. The application learns of each
 acknowledgement that the broker has not confirmed.

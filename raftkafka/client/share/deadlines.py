@@ -1,4 +1,4 @@
-"""Decides what happens to a handler that runs for longer than its hold time. Layer 3, pure.
+"""Decides what happens to a handler that runs for longer than its hold time. Pure.
 
 The worker cannot tell a long job from a hung one. By default it cancels the handler in all attempts but the last, so
 that the first gets done and the second holds up a place only for a bounded time. A serial job is also cancelled

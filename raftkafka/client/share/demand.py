@@ -1,4 +1,4 @@
-"""The buffer of acquired records, and what its reader wants. Layer 3, pure.
+"""The buffer of acquired records, and what its reader wants. Pure.
 
 A buffered record is locked, so no other member can work on it. The reader therefore asks only for what it can use soon,
 and gives back the rest.

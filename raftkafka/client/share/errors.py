@@ -1,4 +1,4 @@
-"""How a handler rejects a record, and how the application learns of acknowledgements that failed. Layer 3."""
+"""How a handler rejects a record, and how the application learns of acknowledgements that failed."""
 
 from __future__ import annotations
 

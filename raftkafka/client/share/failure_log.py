@@ -1,4 +1,4 @@
-"""Logs the failures of handlers: as warnings if the job is retried, and otherwise as errors. Layer 3.
+"""Logs the failures of handlers: as warnings if the job is retried, and otherwise as errors.
 
 Error trackers get only errors, so each job that fails for good must cause one. Invariant: each failure is logged once,
 at the latest when its run ends. It is a warning only if the group's delivery limit is known to allow another attempt.

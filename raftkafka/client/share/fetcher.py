@@ -1,4 +1,4 @@
-"""Drives the state machine of a share consumer with the event loop's clock and the router's connections. Layer 3.
+"""Drives the state machine of a share consumer with the event loop's clock and the router's connections.
 
 It decides nothing: it reports events to the `ShareMachine`, and carries out the effects of each step.
 """

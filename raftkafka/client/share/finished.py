@@ -1,4 +1,4 @@
-"""Remembers finished work until the broker has confirmed it, so that a worker does not repeat it. Layer 3, pure.
+"""Remembers finished work until the broker has confirmed it, so that a worker does not repeat it. Pure.
 
 A verdict is lost with its lock: in a failover, or while a handler keeps the GIL and no renewal can be sent. The broker
 then delivers the record again. Invariant: only a record with the same place and contents inherits a verdict.

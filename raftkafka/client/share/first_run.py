@@ -1,4 +1,4 @@
-"""Sets up a share consumer's group before its first run fetches. Layer 3.
+"""Sets up a share consumer's group before its first run fetches.
 
 Invariant: a run fetches only after the setup has ended. Until then it waits for the cluster, as it would for records.
 """

@@ -1,4 +1,4 @@
-"""Gives a worker's share group the configs with which it loses no job, and runs none that was aborted. Layer 3.
+"""Gives a worker's share group the configs with which it loses no job, and runs none that was aborted.
 
 Invariants: a default never replaces a config that is set. A group names a dead-letter topic only once that topic takes
 letters. Each step can be repeated, and comes before the worker's first fetch. So several workers may start at once, and

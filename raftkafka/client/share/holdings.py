@@ -1,4 +1,4 @@
-"""The lots that a member holds at one broker: what to send about them, and what the responses mean. Layer 3, pure.
+"""The lots that a member holds at one broker: what to send about them, and what the responses mean. Pure.
 
 The broker applies all acknowledgements of a partition or none. So a request never mixes renewals, which a group may
 forbid, with other acknowledgements, and those that fail together are tried again in ever smaller parts. Invariants: each

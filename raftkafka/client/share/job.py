@@ -1,4 +1,4 @@
-"""One call of the handler, and the limits on its time. Layer 3, pure."""
+"""One call of the handler, and the limits on its time. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Ties each lock to a handler: which record starts, waits, is given back or is overdue. Layer 3, pure.
+"""Ties each lock to a handler: which record starts, waits, is given back or is overdue. Pure.
 
 Invariants: at most `concurrency` handlers run beside the detached ones, and no two have the same record. A record that
 has not started gets no verdict. Only a quick worker starts a record before the broker has confirmed the start, and only

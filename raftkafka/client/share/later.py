@@ -1,4 +1,4 @@
-"""Carries out the `RetryLater` of a handler, through the schedule of the group's retry topic. Layer 3.
+"""Carries out the `RetryLater` of a handler, through the schedule of the group's retry topic.
 
 Invariants: a record is accepted only after its copy is acknowledged. A crash in between repeats the job, and loses none.
 A copy goes to the topic of its record only if it must obey that topic's keys or rate, and then names its group.

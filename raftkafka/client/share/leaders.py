@@ -1,4 +1,4 @@
-"""How many records to ask of which leader. Layer 3, pure.
+"""How many records to ask of which leader. Pure.
 
 A leader is *dry* if its last fetch got nothing. The others take turns, and together they are asked for exactly what is
 wanted. Their fetches do not wait, so that a leader which has run dry delays nothing. Each dry leader has a waiting fetch

@@ -1,4 +1,4 @@
-"""The records that a member has acquired, and their acknowledgements. Layer 3, pure: time is an argument.
+"""The records that a member has acquired, and their acknowledgements. Pure: time is an argument.
 
 A *lot* is what one fetch has acquired from one partition. Its locks begin together and are renewed together, so the work
 for each record stays small. The member can lose a whole lot, or single records of it.

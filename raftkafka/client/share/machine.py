@@ -1,4 +1,4 @@
-"""The state machine of a share consumer: events go in, and each `step` says what to send. Layer 3, pure.
+"""The state machine of a share consumer: events go in, and each `step` says what to send. Pure.
 
 It joins the reader's `Demand` to one session for each leader. The caller owns the connections, the timer and the
 handlers, and takes a step after each event. Invariant: records of a partition wait only if they come from its leader.

@@ -1,4 +1,4 @@
-"""The membership of a share consumer: heartbeats that join the group and receive its partitions. Layer 3.
+"""The membership of a share consumer: heartbeats that join the group and receive its partitions.
 
 Locks do not depend on the membership. A member that is fenced or removed therefore keeps its records and goes on
 fetching while it joins again.

@@ -1,4 +1,4 @@
-"""Hands records to an application that polls and acknowledges them itself. Layer 3."""
+"""Hands records to an application that polls and acknowledges them itself."""
 
 from __future__ import annotations
 

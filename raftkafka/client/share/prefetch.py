@@ -1,4 +1,4 @@
-"""How many records a worker holds beyond those that its free handlers can start. Layer 3, pure.
+"""How many records a worker holds beyond those that its free handlers can start. Pure.
 
 Slow handlers get a record only when one of them is free, so that other members can take the rest. Quick handlers get
 what they can finish within `PREFETCH_S`.

@@ -1,4 +1,4 @@
-"""Delays the release of failed records, so that a short outage does not use up their attempts. Layer 3, pure.
+"""Delays the release of failed records, so that a short outage does not use up their attempts. Pure.
 
 A record waits here with its lock, and takes no handler. Invariant: each record is released or given back once, unless
 the member has lost it.

@@ -1,4 +1,4 @@
-"""What a worker knows of its group's configs. Layer 3, pure."""
+"""What a worker knows of its group's configs. Pure."""
 
 from __future__ import annotations
 

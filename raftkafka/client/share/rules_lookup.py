@@ -1,4 +1,4 @@
-"""Reads the configs of a worker's group in the background. Layer 3.
+"""Reads the configs of a worker's group in the background.
 
 Only a job that fails or lasts needs them. A worker without the permission to read them therefore causes few refusals.
 """

@@ -1,4 +1,4 @@
-"""The share session of a member on one broker: its epochs, its requests and their responses. Layer 3, pure.
+"""The share session of a member on one broker: its epochs, its requests and their responses. Pure.
 
 Verdicts travel in the next fetch if there is one soon. Otherwise they get a request of their own, which also ends a
 waiting fetch. Invariant: the session lives on one connection, and the end of that connection loses all its records.

@@ -1,4 +1,4 @@
-"""What the result or the exception of a handler means for its record. Layer 3."""
+"""What the result or the exception of a handler means for its record."""
 
 from __future__ import annotations
 

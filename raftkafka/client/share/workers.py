@@ -1,4 +1,4 @@
-"""Runs the handler for each job that `Jobs` starts, in a fixed number of tasks. Layer 3.
+"""Runs the handler for each job that `Jobs` starts, in a fixed number of tasks.
 
 Invariant: a job is finished once, when its handler has really ended. A thread cannot be interrupted, so its job may
 outlive its task and its run. It keeps its place among the `concurrency` handlers, also in the consumer's next run,

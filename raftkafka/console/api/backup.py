@@ -1,4 +1,4 @@
-"""The state of the cluster's backup, and its restore points. Layer 4.
+"""The state of the cluster's backup, and its restore points.
 
 The controller checks the caller's permissions. Invariant: no request names an object store, so only the nodes' own is read.
 """

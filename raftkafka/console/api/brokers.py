@@ -1,4 +1,4 @@
-"""One broker's address, log directories and configs. Layer 4."""
+"""One broker's address, log directories and configs."""
 
 from __future__ import annotations
 

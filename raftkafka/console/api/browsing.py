@@ -1,4 +1,4 @@
-"""Reads and searches the messages of a topic, page after page, merged by time. Layer 4."""
+"""Reads and searches the messages of a topic, page after page, merged by time."""
 
 from __future__ import annotations
 

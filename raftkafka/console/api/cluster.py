@@ -1,4 +1,4 @@
-"""The cluster overview: brokers, Raft, counts, risks. Layer 4."""
+"""The cluster overview: brokers, Raft, counts, risks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Configs as the API shows them, of topics, groups and brokers. Layer 4."""
+"""Configs as the API shows them, of topics, groups and brokers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Converts messages to and from the API's format. Layer 4, pure."""
+"""Converts messages to and from the API's format. Pure."""
 
 from __future__ import annotations
 

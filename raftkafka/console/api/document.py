@@ -1,4 +1,4 @@
-"""The OpenAPI 3.1 document, generated from the route table so that it always matches validation. Layer 4."""
+"""The OpenAPI 3.1 document, generated from the route table so that it always matches validation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Preferred leader elections. Layer 4."""
+"""Preferred leader elections."""
 
 from __future__ import annotations
 

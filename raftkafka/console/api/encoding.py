@@ -1,4 +1,4 @@
-"""The schemas of a topic's new messages: which ones apply, and the encoding of JSON with them. Layer 4.
+"""The schemas of a topic's new messages: which ones apply, and the encoding of JSON with them.
 
 The registry checks the caller's rights, and the encoder is that of `rk produce --subject`.
 """

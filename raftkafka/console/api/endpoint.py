@@ -1,4 +1,4 @@
-"""Routes and validates a request, calls its handler, and returns errors in one format. Layer 4.
+"""Routes and validates a request, calls its handler, and returns errors in one format.
 
 Body size, time and response size are bounded. Path segments are decoded separately, so an escaped slash is part of a
 name and cannot select another route.

@@ -1,4 +1,4 @@
-"""Errors of the API: Kafka's code names, and the HTTP status that tells a program what kind of error it is. Layer 4."""
+"""Errors of the API: Kafka's code names, and the HTTP status that tells a program what kind of error it is."""
 
 from __future__ import annotations
 

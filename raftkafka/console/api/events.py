@@ -1,4 +1,4 @@
-"""Live updates as a stream of server-sent events. Layer 4."""
+"""Live updates as a stream of server-sent events."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The configs of a group, which need not exist. Layer 4."""
+"""The configs of a group, which need not exist."""
 
 from __future__ import annotations
 

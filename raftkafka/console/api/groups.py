@@ -1,4 +1,4 @@
-"""Groups: list, describe, lag over time, reset, delete. Layer 4."""
+"""Groups: list, describe, lag over time, reset, delete."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Groups partition events with a common cause into incidents. Layer 4, pure.
+"""Groups partition events with a common cause into incidents. Pure.
 
 History is stored per partition, so a broker failure leaves an event in each of its partitions. Events with the same
 cause and broker form one incident while they are at most `GAP_MS` apart and no partition repeats.

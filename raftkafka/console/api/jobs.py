@@ -1,4 +1,4 @@
-"""The jobs of tasks: lists, one job by its id, retries and cancellations. Layer 4."""
+"""The jobs of tasks: lists, one job by its id, retries and cancellations."""
 
 from __future__ import annotations
 

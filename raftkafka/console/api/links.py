@@ -1,4 +1,4 @@
-"""Links to other clusters: their state, lag and problems; pause and resume. Layer 4.
+"""Links to other clusters: their state, lag and problems; pause and resume.
 
 The controller checks the rights: Describe on the cluster to look, Alter to pause or resume. It never returns how a link
 logs in, and no route takes a secret. Links are created and promoted with `rk link`.

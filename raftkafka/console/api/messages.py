@@ -1,4 +1,4 @@
-"""Messages one by one: look one up, follow new ones, produce, send one again. Layer 4."""
+"""Messages one by one: look one up, follow new ones, produce, send one again."""
 
 from __future__ import annotations
 

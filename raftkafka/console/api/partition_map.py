@@ -1,4 +1,4 @@
-"""The partition map: leaders and replicas by broker, and their balance. Layer 4."""
+"""The partition map: leaders and replicas by broker, and their balance."""
 
 from __future__ import annotations
 

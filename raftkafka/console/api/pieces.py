@@ -1,4 +1,4 @@
-"""Writes and sends JSON in pieces, because one pass over a large response would hold the event loop. Layer 4."""
+"""Writes and sends JSON in pieces, because one pass over a large response would hold the event loop."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The client quotas. Layer 4.
+"""The client quotas.
 
 The broker checks the caller's permission, as for DescribeClientQuotas.
 """

@@ -1,4 +1,4 @@
-"""Reassignments: plan with size estimate, start, progress, cancel. Layer 4."""
+"""Reassignments: plan with size estimate, start, progress, cancel."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Users, and what they may do. Layer 4.
+"""Users, and what they may do.
 
 A caller needs the same rights as with any other client: the broker checks them, not this page.
 """

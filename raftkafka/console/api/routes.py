@@ -1,4 +1,4 @@
-"""One row of the route table: request types, response type and handler. Layer 4."""
+"""One row of the route table: request types, response type and handler."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Delayed delivery: the records that wait in a schedule or for a target, and their cancellation. Layer 4."""
+"""Delayed delivery: the records that wait in a schedule or for a target, and their cancellation."""
 
 from __future__ import annotations
 

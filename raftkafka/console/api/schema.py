@@ -1,4 +1,4 @@
-"""Derives parsing, serialization and JSON schemas from the API's types. Layer 4, pure.
+"""Derives parsing, serialization and JSON schemas from the API's types. Pure.
 
 A value is a frozen dataclass of `str`, `int`, `float`, `bool`, `None`, literals, tuples, string-keyed mappings and
 other such classes. Parsing is strict: it rejects unknown fields, numbers in place of strings, and strings that UTF-8

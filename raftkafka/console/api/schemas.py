@@ -1,4 +1,4 @@
-"""The subjects and schemas of the cluster's registry. Layer 4.
+"""The subjects and schemas of the cluster's registry.
 
 The registry checks the caller's rights. A subject is a query parameter, because browsers drop the path segment `..`.
 """

@@ -1,4 +1,4 @@
-"""Parses the partitions and search conditions of a message request. Layer 4."""
+"""Parses the partitions and search conditions of a message request."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Sessions, login and logout. Layer 4."""
+"""Sessions, login and logout."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What only share groups have: unfinished records, dead letters and their redrive. Layer 4."""
+"""What only share groups have: unfinished records, dead letters and their redrive."""
 
 from __future__ import annotations
 

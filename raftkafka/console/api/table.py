@@ -1,4 +1,4 @@
-"""The route table. Layer 4."""
+"""The route table."""
 
 from __future__ import annotations
 

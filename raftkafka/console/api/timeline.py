@@ -1,4 +1,4 @@
-"""The timeline: the events of all partitions in time order, and their state at a given moment. Layer 4.
+"""The timeline: the events of all partitions in time order, and their state at a given moment.
 
 It asks this node's broker for the histories (see `metadata.history`), which are bounded per partition, identical on every
 node, and deleted with their topic. A scan runs in pieces, so that a large cluster does not delay other requests.

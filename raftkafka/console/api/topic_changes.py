@@ -1,4 +1,4 @@
-"""Topics: create, configure, grow, purge, delete. Layer 4."""
+"""Topics: create, configure, grow, purge, delete."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The topic list and topic details. Layer 4."""
+"""The topic list and topic details."""
 
 from __future__ import annotations
 

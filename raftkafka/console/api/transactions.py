@@ -1,4 +1,4 @@
-"""Transactions: list, find hanging ones, abort. Layer 4.
+"""Transactions: list, find hanging ones, abort.
 
 The brokers check the rights: Describe for each transactional id that is shown, Write to abort by id, Alter on the cluster to abort a hanging one.
 """

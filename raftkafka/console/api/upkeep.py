@@ -1,4 +1,4 @@
-"""The controller's goals: plan, start, watch and cancel a balance, a drain or a removal. Layer 4."""
+"""The controller's goals: plan, start, watch and cancel a balance, a drain or a removal."""
 
 from __future__ import annotations
 

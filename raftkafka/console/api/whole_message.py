@@ -1,4 +1,4 @@
-"""Writes the JSON of one whole `Message` bit by bit, so that it never exists as one text. Layer 4, pure; may pause."""
+"""Writes the JSON of one whole `Message` bit by bit, so that it never exists as one text. Pure; may pause."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Layer 3: what the coordinators of groups and of transactions share."""
+"""What the coordinators of groups and of transactions share."""

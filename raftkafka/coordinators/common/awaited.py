@@ -1,4 +1,4 @@
-"""A response that waits for the commit of a coordinator's records. Layer 3."""
+"""A response that waits for the commit of a coordinator's records."""
 
 from __future__ import annotations
 

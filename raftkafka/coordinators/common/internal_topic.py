@@ -1,7 +1,5 @@
 """`__consumer_offsets` and `__transaction_state`: which partition a group or a transactional id belongs to, and the
 creation of the topic on first use.
-
-Layer 3.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """A partition of `__consumer_offsets` or `__transaction_state` as its coordinator uses it: read to the high watermark,
 then append, and wait for the commit.
 
-Layer 3. Records are appended as by a produce with acks=all. Invariants (I11): appends carry the leader epoch in which
+Records are appended as by a produce with acks=all. Invariants (I11): appends carry the leader epoch in which
 the state was loaded, so a coordinator that was deposed appends nothing; `settle` is called once per append, in the
 order of the log. Only a refusal may come before the outcomes of earlier appends. A record that cannot be encoded, or
 would not be read again, fails only its own append.

@@ -1,4 +1,4 @@
-"""Keeps a shard for each partition of a coordinator's topic that this broker leads. Layer 3."""
+"""Keeps a shard for each partition of a coordinator's topic that this broker leads."""
 
 from __future__ import annotations
 

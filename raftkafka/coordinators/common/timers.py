@@ -1,4 +1,4 @@
-"""Timeouts of groups. Layer 3.
+"""Timeouts of groups.
 
 Thousands can be due at the same moment, for example one session timeout after a failover, so they are served in slices.
 """

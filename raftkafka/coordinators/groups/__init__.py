@@ -1,1 +1,1 @@
-"""Layer 3: group coordinators, with their log, delayed responses and timeouts."""
+"""Group coordinators, with their log, delayed responses and timeouts."""

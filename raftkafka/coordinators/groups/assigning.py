@@ -1,6 +1,6 @@
 """Keeps the targets of a shard's consumer groups up to date.
 
-Layer 3. Requests drive it. A small group is assigned within the request, so a member that joins gets its partitions in
+Requests drive it. A small group is assigned within the request, so a member that joins gets its partitions in
 the first response. A large one is assigned in the background, with gaps in which its changes gather.
 """
 

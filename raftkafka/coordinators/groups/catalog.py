@@ -1,4 +1,4 @@
-"""The topics as the groups of one node see them: their ids and sizes, and the names that match a regex. Layer 3."""
+"""The topics as the groups of one node see them: their ids and sizes, and the names that match a regex."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Drives the classic groups of one shard: supplies the time, stores their generations and delivers their responses.
-
-Layer 3.
-"""
+"""Drives the classic groups of one shard: supplies the time, stores their generations and delivers their responses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The settings of one consumer group or share group. Layer 3."""
+"""The settings of one consumer group or share group."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Drives the consumer groups of one shard (KIP-848), their classic members and their migrations.
 
-Layer 3. A request alternates between work that may pause and steps of the group, which do not. Invariant: each step
+A request alternates between work that may pause and steps of the group, which do not. Invariant: each step
 checks again what a pause may have changed. Methods raise ApiError for a request that they refuse.
 """
 

@@ -1,6 +1,6 @@
 """The group coordinator of this broker: a shard for every partition of `__consumer_offsets` that it leads.
 
-Layer 3. The reconciler reports every role change, and a shard lasts as long as the leadership. If this broker leads two
+The reconciler reports every role change, and a shard lasts as long as the leadership. If this broker leads two
 consecutive epochs, no other broker can have written, so the shard and its pending requests are kept.
 
 Invariant: a shard ends with the image that deposes it, even if the reconciler is behind. Its offsets thus rest on older

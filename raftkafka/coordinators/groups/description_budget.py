@@ -1,4 +1,4 @@
-"""Limits the size of a response that describes groups, so that it outgrows neither memory nor its frame. Layer 3."""
+"""Limits the size of a response that describes groups, so that it outgrows neither memory nor its frame."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Writes the membership records of one shard behind the state in memory.
 
-Layer 3. A consumer group changes in memory first, and is never rolled back. Invariants: records reach the log in the
+A consumer group changes in memory first, and is never rolled back. Invariants: records reach the log in the
 order of their changes, without gaps, so the log holds an earlier state of the memory. No response rests on a change
 before it is committed (G2). Records that the log refuses wait here until it takes them. A change that cannot be
 encoded would leave a gap, so the shard is loaded again from the log. That group's request fails, and the others retry.

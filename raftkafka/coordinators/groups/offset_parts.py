@@ -1,4 +1,4 @@
-"""Splits the offsets of one group into parts that fit a request, or a batch of the offsets topic. Layer 3, pure."""
+"""Splits the offsets of one group into parts that fit a request, or a batch of the offsets topic. Pure."""
 
 from __future__ import annotations
 

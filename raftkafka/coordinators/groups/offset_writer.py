@@ -1,6 +1,6 @@
 """Writes the offsets of one shard, and the tombstones of offsets and groups.
 
-Layer 3. Invariants: no pause lies between the last check of a change and its appends, and a committed change becomes
+Invariants: no pause lies between the last check of a change and its appends, and a committed change becomes
 visible in one step. No reader depends on the *corrections*, which follow in the background: a tombstone for each offset of
 a deleted topic, the topic's id for each offset that was stored without one, and the start of each added partition.
 """

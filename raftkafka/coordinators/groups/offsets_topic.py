@@ -1,4 +1,4 @@
-"""How `__consumer_offsets` is created. Layer 3."""
+"""How `__consumer_offsets` is created."""
 
 from __future__ import annotations
 

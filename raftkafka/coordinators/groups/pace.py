@@ -1,6 +1,6 @@
 """Chooses how often the members of consumer groups and share groups send heartbeats (docs/design/coordinators.md).
 
-Layer 3. A member learns of a new target only from a heartbeat, so their interval decides how long a rebalance takes.
+A member learns of a new target only from a heartbeat, so their interval decides how long a rebalance takes.
 Invariant: by default, no client gives up on a slow broker sooner than it would on Apache Kafka.
 """
 

@@ -1,4 +1,4 @@
-"""What the drivers of one shard share. Layer 3."""
+"""What the drivers of one shard share."""
 
 from __future__ import annotations
 

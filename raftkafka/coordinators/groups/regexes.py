@@ -1,4 +1,4 @@
-"""Compiles the regex of a subscription with RE2, at a cost that the event loop can afford. Layer 3.
+"""Compiles the regex of a subscription with RE2, at a cost that the event loop can afford.
 
 A call of RE2 cannot pause, and a short regex can keep it busy for long: `\\pL` has a thousand instructions, and nested
 options compile in quadratic time. So one pass with yield points first rewrites the regex for topic names, which are ASCII, and

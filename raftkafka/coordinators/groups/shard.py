@@ -1,6 +1,6 @@
 """Coordinates the groups of one partition of `__consumer_offsets` while this broker leads it.
 
-Layer 3. Loads the groups, and passes each request to the driver for the group's kind. Requests are served only after the
+Loads the groups, and passes each request to the driver for the group's kind. Requests are served only after the
 log is loaded up to the high watermark (I11), and only while that leadership lasts.
 """
 

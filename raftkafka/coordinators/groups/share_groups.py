@@ -1,6 +1,6 @@
 """Drives the members of the share groups of one shard (KIP-932).
 
-Layer 3. As with consumer groups, a change is made in memory, and its response waits until the journal has committed it.
+As with consumer groups, a change is made in memory, and its response waits until the journal has committed it.
 Methods raise ApiError for a request that they refuse.
 """
 

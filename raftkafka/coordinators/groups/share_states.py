@@ -1,6 +1,6 @@
 """Stores the states of share-partitions for their leaders, and resets and deletes them for operators.
 
-Layer 3. One per shard. Methods raise ApiError for a request that they refuse. Invariant: a leader or an operator is told
+One per shard. Methods raise ApiError for a request that they refuse. Invariant: a leader or an operator is told
 of a state only once it is committed. See docs/design/share-groups.md.
 """
 

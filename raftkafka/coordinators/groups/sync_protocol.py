@@ -1,4 +1,4 @@
-"""The check of a SyncGroup that Kafka makes before it checks rights. Layer 3."""
+"""The check of a SyncGroup that Kafka makes before it checks rights."""
 
 from __future__ import annotations
 

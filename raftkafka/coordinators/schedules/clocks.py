@@ -1,6 +1,6 @@
 """The time by which records are due: the median of this node's clock and those of a few others.
 
-Layer 3. Invariant (D7): in a cluster, no single clock can make a record due. Of two clocks, the slower one counts. Another
+Invariant (D7): in a cluster, no single clock can make a record due. Of two clocks, the slower one counts. Another
 node's time is known only as of its response, so the error of a comparison can only make a record late.
 """
 

@@ -1,6 +1,6 @@
 """Finds the keys, values and headers of a schedule's next records in its log.
 
-Layer 3. The records that are due together lie in different batches, and a batch can only be verified and decompressed
+The records that are due together lie in different batches, and a batch can only be verified and decompressed
 whole. So its first read notes the places of its records that come soon, and each of these is then read by itself.
 """
 

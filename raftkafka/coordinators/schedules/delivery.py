@@ -1,6 +1,6 @@
 """Delivers the due records of one partition of a schedule, while this node leads it.
 
-Layer 3. Invariant (D2): a batch is sent only after the note that names it is committed, and the next one only after the
+Invariant (D2): a batch is sent only after the note that names it is committed, and the next one only after the
 target has committed it. A new leader therefore sends the same batch again, which the target recognizes. A note is appended
 only while the state has all earlier notes, and without a pause after its condition was checked (D3).
 """

@@ -1,6 +1,6 @@
 """Reads single records from their places: at once what the page cache has, and the rest side by side.
 
-Layer 3. Invariant (I15): a record is returned only if it has the checksum of its place.
+Invariant (I15): a record is returned only if it has the checksum of its place.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Remembers where the next records of a schedule lie, so that each can be read without the rest of its batch.
 
-Layer 3. Invariant (I15): a place has the checksum that its record had in a verified batch. A record takes 17 bytes.
+Invariant (I15): a place has the checksum that its record had in a verified batch. A record takes 17 bytes.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Reads the committed batches of a schedule, and decompresses them without a long hold of the event loop. Layer 3."""
+"""Reads the committed batches of a schedule, and decompresses them without a long hold of the event loop."""
 
 from __future__ import annotations
 

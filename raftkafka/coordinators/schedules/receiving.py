@@ -1,6 +1,6 @@
 """Appends the batches of schedules at the leader of their target, each at most once.
 
-Layer 3. Invariant (D2): a batch is appended only if the log does not have it. The table of producers forgets an id after
+Invariant (D2): a batch is appended only if the log does not have it. The table of producers forgets an id after
 a day, or when many others have written. So unless the table expects this very batch, the log itself is searched.
 """
 

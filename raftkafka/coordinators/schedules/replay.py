@@ -1,6 +1,6 @@
 """Applies the committed log of one replica of a schedule to its state.
 
-Layer 3. Followers do this too, so that a new leader can deliver at once, and so that each replica's retention knows what
+Followers do this too, so that a new leader can deliver at once, and so that each replica's retention knows what
 to keep (D4). It reads up to the high watermark: an open transaction holds up no other record.
 
 Writers can outrun the replay. A leader's own notes are therefore applied as soon as they are committed, or each delivery

@@ -1,6 +1,6 @@
 """Temporary room on the disk for decompressed records.
 
-Layer 3. The file has no name and is never synced, so it ends with the process. Invariant: the logs come first. The file takes
+The file has no name and is never synced, so it ends with the process. Invariant: the logs come first. The file takes
 at most half of the disk's room, and is closed when the logs need the rest. A reader must expect to lose any extent.
 """
 

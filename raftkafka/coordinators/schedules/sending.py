@@ -1,4 +1,4 @@
-"""Sends the batches of schedules to the leaders of their targets. Layer 3."""
+"""Sends the batches of schedules to the leaders of their targets."""
 
 from __future__ import annotations
 

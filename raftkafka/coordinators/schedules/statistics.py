@@ -1,6 +1,6 @@
 """The metrics of the schedules that this node leads, read at scrape time.
 
-Layer 3. A leader that is still reading its log delivers nothing, and cannot tell what is due. It counts as late for as long
+A leader that is still reading its log delivers nothing, and cannot tell what is due. It counts as late for as long
 as scrapes have found it so, because a read that never ends must not look punctual.
 """
 

@@ -1,6 +1,6 @@
 """The replicas of schedules on this node, and their background work.
 
-Layer 3. Invariant (D8): only the leader of a topic that no link or restore fills delivers.
+Invariant (D8): only the leader of a topic that no link or restore fills delivers.
 """
 
 from __future__ import annotations

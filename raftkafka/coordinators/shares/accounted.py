@@ -1,6 +1,6 @@
 """A share-partition's durable state, with the account of the records that it loses.
 
-Layer 3. Invariant: a loss is counted in the write that finishes its records, and is logged and exported only once that write
+Invariant: a loss is counted in the write that finishes its records, and is logged and exported only once that write
 is committed. A leader that is deposed before then reports nothing, because its successor still has the records.
 """
 

@@ -1,6 +1,6 @@
 """Applies the acknowledgements of one request, and tells their outcome once they are stored.
 
-Layer 3. Invariant (S3): success is reported only for what the coordinator has committed. That includes an
+Invariant (S3): success is reported only for what the coordinator has committed. That includes an
 acknowledgement that changes nothing here, because an earlier one may not be stored yet. A start is not stored.
 
 Kafka undoes an acknowledgement that it cannot store, so Java and franz-go send it again. Here it stays applied, and the

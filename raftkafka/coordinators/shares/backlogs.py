@@ -1,6 +1,6 @@
 """Reports the records that share groups and schedules keep from retention, once they endanger a disk.
 
-Layer 3. A log directory's *backlog* is what its replicas have from their oldest unfinished or waiting record on. It is a
+A log directory's *backlog* is what its replicas have from their oldest unfinished or waiting record on. It is a
 problem if it is larger than the free space, so the disk could not take as much again. It must also exceed the disk's
 margin, or a few jobs would get the blame for any full disk. Leaders are asked only if whole logs are that large.
 """

@@ -1,6 +1,6 @@
 """Finds the batches in the bytes that a share-partition has read, and the offsets that have nothing to deliver.
 
-Layer 3; may pause. The read has verified the batches.
+May pause. The read has verified the batches.
 """
 
 from __future__ import annotations

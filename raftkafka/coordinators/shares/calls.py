@@ -1,6 +1,6 @@
 """Calls members that wait at one broker while another has records for them.
 
-Layer 3. Some clients *tour*: they fetch from one broker at a time, and wait there for `fetch.max.wait.ms`. With jobs on
+Some clients *tour*: they fetch from one broker at a time, and wait there for `fetch.max.wait.ms`. With jobs on
 one of three nodes, such a worker would do one job each second. A lost call costs only that wait. Invariant: a call ends
 a bounded number of fetches, so a stale one cannot make idle members spin.
 """

@@ -1,6 +1,6 @@
 """Writes the dead letters of share-partitions (KIP-1191).
 
-Layer 3. Invariant (S8): a failed record is stored as such, then its dead letter is committed, and only then is it
+Invariant (S8): a failed record is stored as such, then its dead letter is committed, and only then is it
 archived. Whatever keeps a dead letter from being written, the record waits. A failover may therefore repeat a dead
 letter, and loses none. The worker's error is not stored, so a letter that a later leader writes lacks it.
 """

@@ -1,4 +1,4 @@
-"""DescribeSharePartitions, at the leader and as other nodes ask it. Layer 3.
+"""DescribeSharePartitions, at the leader and as other nodes ask it.
 
 Describing a share-partition with its records loads it and checks its claim. So a coordinator also uses the request to
 tell a leader of a reset, and to make a leader look after unfinished records (`reminders.py`).

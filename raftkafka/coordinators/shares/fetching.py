@@ -1,6 +1,6 @@
 """One ShareFetch, from its acknowledgements to its response.
 
-Layer 3. Invariants: records leave only after an exchange with the coordinator that began after they were acquired, and
+Invariants: records leave only after an exchange with the coordinator that began after they were acquired, and
 after a write that began after the request. So a deposed leader delivers nothing (S3, S6). The write of the request's
 acknowledgements counts. Records that do not leave are taken back, and their delivery does not count. The locks of the
 others begin with the response, so a slow write takes none of the member's time.

@@ -1,4 +1,4 @@
-"""Passes over offsets that have nothing to deliver, and counts those that compaction has emptied. Layer 3."""
+"""Passes over offsets that have nothing to deliver, and counts those that compaction has emptied."""
 
 from __future__ import annotations
 

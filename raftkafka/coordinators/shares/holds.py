@@ -1,6 +1,6 @@
 """Tells the retention of a leader's logs how far the share groups of `retention.share.groups` have come.
 
-Layer 3. Such a log keeps all its records, except while this module lifts the hold. Followers never lift it, and take
+Such a log keeps all its records, except while this module lifts the hold. Followers never lift it, and take
 their leader's log start. Invariant (S10): the hold is lifted only up to a start offset that the group's coordinator has
 just committed, and only while the claim of that write lasts.
 """

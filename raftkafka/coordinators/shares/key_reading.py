@@ -1,4 +1,4 @@
-"""Reads the keys of the records in a topic with `share.keys.enable`, before any of them is delivered. Layer 3; may pause."""
+"""Reads the keys of the records in a topic with `share.keys.enable`, before any of them is delivered. May pause."""
 
 from __future__ import annotations
 

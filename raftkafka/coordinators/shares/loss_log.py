@@ -1,6 +1,6 @@
 """Logs the records that share groups lose.
 
-Layer 3. A group's first loss of each kind is logged at once. Those that follow are summed up until the next `flush`, so
+A group's first loss of each kind is logged at once. Those that follow are summed up until the next `flush`, so
 the number of lines depends neither on the number of records nor on that of partitions.
 """
 

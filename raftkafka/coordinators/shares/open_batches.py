@@ -1,6 +1,6 @@
 """The large batches that share groups are in the middle of.
 
-Layer 3. A worker that takes one job at a time would make the leader read, verify and unfold its batch for each job.
+A worker that takes one job at a time would make the leader read, verify and unfold its batch for each job.
 Invariant: a batch is kept for one share-partition, which ends with its leadership, so its offsets never get other records.
 """
 

@@ -1,6 +1,6 @@
 """Counts what happens to the records of each share group on this broker.
 
-Layer 3. Clients choose group ids, so only a limited number of groups have their own counts.
+Clients choose group ids, so only a limited number of groups have their own counts.
 """
 
 from __future__ import annotations

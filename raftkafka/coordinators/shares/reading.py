@@ -1,6 +1,6 @@
 """Reads records for one ShareFetch, and acquires them.
 
-Layer 3. Reads go through the planned reads of the log, which verify every batch (I15), within the memory of fetches
+Reads go through the planned reads of the log, which verify every batch (I15), within the memory of fetches
 (docs/design/fetch.md). Invariant: a record is acquired only from bytes that were read in this leadership, below the end
 offset (S5).
 """

@@ -1,6 +1,6 @@
 """Makes leaders load the share-partitions that have unfinished records, for the groups that this node coordinates.
 
-Layer 3. Only a leader can write dead letters, count expired records and tell how long records wait, and a group may have
+Only a leader can write dead letters, count expired records and tell how long records wait, and a group may have
 no member that makes it load the state. A leader keeps the state while records are unfinished, so one reminder is enough
 for each leader epoch. A round in which nothing has changed asks once for the ends of each log, however many groups read
 it, and writes nothing.

@@ -1,4 +1,4 @@
-"""What a response tells a member of a share group about one partition. Layer 3."""
+"""What a response tells a member of a share group about one partition."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Share sessions: the partitions that one member reads on this broker, and the order of its requests.
 
-Layer 3. Invariants (S7): the end of a session or of its connection releases the member's records, and the number of
+Invariants (S7): the end of a session or of its connection releases the member's records, and the number of
 sessions is bounded. Each row is either due, so that the next fetch looks at it, or asleep in its share-partition.
 """
 

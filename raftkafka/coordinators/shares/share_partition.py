@@ -1,6 +1,6 @@
 """One share group's view of one partition that this broker leads: its timer, its waiting members and its dead letters.
 
-Layer 3. Members that have found nothing sleep in a queue. New work wakes only the first of them, and that one wakes the
+Members that have found nothing sleep in a queue. New work wakes only the first of them, and that one wakes the
 next if it has left any. Invariant: while a member sleeps, every change that may bring work ends in `offer`.
 """
 

@@ -1,4 +1,4 @@
-"""The parts with which one broker serves share groups, and their housekeeping. Layer 3."""
+"""The parts with which one broker serves share groups, and their housekeeping."""
 
 from __future__ import annotations
 

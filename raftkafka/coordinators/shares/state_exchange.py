@@ -1,6 +1,6 @@
 """Carries the states of share-partitions between this leader and the coordinators of their groups.
 
-Layer 3. The rows of one loop iteration travel together. Invariant: every row gets exactly one result. A slow
+The rows of one loop iteration travel together. Invariant: every row gets exactly one result. A slow
 coordinator is waited for, because a row that is sent again needs a new write. See docs/design/share-groups.md.
 """
 

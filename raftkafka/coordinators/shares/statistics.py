@@ -1,6 +1,6 @@
 """The metrics of share groups, read at scrape time from this broker's memory (docs/design/tooling.md).
 
-Layer 3. Offsets and lag come from the snapshots that the coordinator stores, so they need no running member.
+Offsets and lag come from the snapshots that the coordinator stores, so they need no running member.
 """
 
 from __future__ import annotations

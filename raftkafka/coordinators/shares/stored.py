@@ -1,6 +1,6 @@
 """The state of one share-partition in its leader's memory, and its way to the coordinator.
 
-Layer 3. The state changes in memory first. Invariants: one exchange is in flight at a time, and `sync` succeeds only
+The state changes in memory first. Invariants: one exchange is in flight at a time, and `sync` succeeds only
 through an exchange that began after the call. So a client hears nothing from a leader whose claim was void by then (S6).
 No two writes of a claim have the same number, and a change builds only on a write that the coordinator has confirmed.
 """

@@ -1,4 +1,4 @@
-"""Waits until several share-partitions have exchanged their states with the coordinator. Layer 3."""
+"""Waits until several share-partitions have exchanged their states with the coordinator."""
 
 from __future__ import annotations
 

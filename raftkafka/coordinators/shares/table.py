@@ -1,6 +1,6 @@
 """The share-partitions that this broker has in memory.
 
-Layer 3. One is loaded when a member, an operator or the coordinator first asks for it. It is dropped when it has been idle
+One is loaded when a member, an operator or the coordinator first asks for it. It is dropped when it has been idle
 for a while, and has no unfinished records that could expire.
 """
 

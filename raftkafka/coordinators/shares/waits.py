@@ -1,6 +1,6 @@
 """Finds out since when the oldest waiting record of each share-partition has waited.
 
-Layer 3. A record waits while it is neither finished, held nor due for a dead letter, and its age counts from its timestamp.
+A record waits while it is neither finished, held nor due for a dead letter, and its age counts from its timestamp.
 That is read ahead of time and off the event loop, once for each offset, so a scrape needs no disk. If it finds only markers,
 aborted records and gaps, it skips them as a fetch does. Otherwise a group without members would seem to lose them.
 """

@@ -1,1 +1,1 @@
-"""Layer 3: transaction coordinators, with their log, timeouts and markers."""
+"""Transaction coordinators, with their log, timeouts and markers."""

@@ -1,6 +1,6 @@
 """Holds the commits of a node's coordinators for the moment in which a backup cuts the logs (O11).
 
-Layer 3. States are still stored, but a commit's decision or completion takes effect only after the hold. So no commit is
+States are still stored, but a commit's decision or completion takes effect only after the hold. So no commit is
 confirmed and none begins to write markers, and no producer that is committing begins another transaction.
 """
 

@@ -1,6 +1,6 @@
 """Takes the requests of one shard from their decision to their answer.
 
-Layer 3. Invariants: a request is judged only while its transactional id has no record in flight, and a decision is
+Invariants: a request is judged only while its transactional id has no record in flight, and a decision is
 answered only after it has taken effect. A request that arrives before the previous transaction is complete waits for
 it, which avoids the client's retry backoff.
 """

@@ -1,4 +1,4 @@
-"""The transaction coordinator of this broker: a shard for every partition of `__transaction_state` that it leads. Layer 3."""
+"""The transaction coordinator of this broker: a shard for every partition of `__transaction_state` that it leads."""
 
 from __future__ import annotations
 

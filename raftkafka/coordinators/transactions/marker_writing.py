@@ -1,6 +1,6 @@
 """Markers of transactions: written to the partitions that this broker leads, and sent to the leaders of the others.
 
-Layer 3. Invariant: a marker is acknowledged once it is committed, and repeated until every partition has acknowledged it.
+Invariant: a marker is acknowledged once it is committed, and repeated until every partition has acknowledged it.
 """
 
 from __future__ import annotations

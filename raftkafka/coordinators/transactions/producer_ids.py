@@ -1,6 +1,6 @@
 """Gets producer ids from the controller in blocks and hands them out one by one (KIP-730).
 
-Layer 3. Invariant: no id is handed out twice. What is left of a block when the broker stops is never used.
+Invariant: no id is handed out twice. What is left of a block when the broker stops is never used.
 """
 
 from __future__ import annotations

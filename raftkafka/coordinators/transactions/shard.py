@@ -1,6 +1,6 @@
 """Coordinates the transactions of one partition of `__transaction_state` while this broker leads it.
 
-Layer 3. *Decide, store, apply*: a state takes effect once its record is committed, and each transactional id has at
+*Decide, store, apply*: a state takes effect once its record is committed, and each transactional id has at
 most one record in flight. Requests are served only after the log is loaded up to the high watermark, and only while
 that leadership lasts (T7).
 """

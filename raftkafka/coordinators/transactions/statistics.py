@@ -1,4 +1,4 @@
-"""Transaction metrics: open transactions, outcomes, and partitions blocked by hanging transactions. Layer 3."""
+"""Transaction metrics: open transactions, outcomes, and partitions blocked by hanging transactions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Aborts the transactions that have been open for longer than their timeout. Layer 3.
+"""Aborts the transactions that have been open for longer than their timeout.
 
 Deadlines use the loop's clock: a change of the wall clock must neither end transactions early nor keep them open.
 """

@@ -1,7 +1,7 @@
 """Before a transaction's first batch in a partition, the leader asks the coordinator whether the transaction includes
 that partition (KIP-890).
 
-Layer 3. Without that, a delayed request could open a transaction that its producer has ended already, and hold
+Without that, a delayed request could open a transaction that its producer has ended already, and hold
 consumers back until it times out.
 """
 

@@ -1,4 +1,4 @@
-"""Handlers of requests, a module per API family. Layer 3.
+"""Handlers of requests, a module per API family.
 
 A module's `routes` makes its handler from the services of the broker, and says which requests it takes.
 """

@@ -1,6 +1,6 @@
 """DescribeAcls from this broker's image; CreateAcls and DeleteAcls are sent to the controller.
 
-Layer 3. The response to a change is delayed until this broker's own image shows it.
+The response to a change is delayed until this broker's own image shows it.
 """
 
 from __future__ import annotations

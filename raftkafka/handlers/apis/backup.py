@@ -1,7 +1,4 @@
-"""The requests that begin and cancel a restore, which are audited, and what the controller asks of the nodes for a backup.
-
-Layer 3.
-"""
+"""The requests that begin and cancel a restore, which are audited, and what the controller asks of the nodes for a backup."""
 
 from __future__ import annotations
 

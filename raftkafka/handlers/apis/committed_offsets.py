@@ -1,6 +1,6 @@
 """OffsetFetch and OffsetDelete, served by the group coordinator.
 
-Layer 3. A request can repeat one offset with large metadata, so responses are limited to ANSWER_MAX_CHARS.
+A request can repeat one offset with large metadata, so responses are limited to ANSWER_MAX_CHARS.
 """
 
 from __future__ import annotations

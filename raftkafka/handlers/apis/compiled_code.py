@@ -1,4 +1,4 @@
-"""DescribeCompiledCode: the compiled modules of this node, or of all. Layer 3. The nodes are asked; nothing is stored."""
+"""DescribeCompiledCode: the compiled modules of this node, or of all. The nodes are asked; nothing is stored."""
 
 from __future__ import annotations
 

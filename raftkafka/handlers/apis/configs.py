@@ -1,7 +1,7 @@
 """DescribeConfigs from this broker's own view; IncrementalAlterConfigs is accepted by any broker and decided by the
 controller, except for log levels and the reloading of keystores, which each broker does itself.
 
-Layer 3. The response to a change waits until this broker's own image shows it, so that the client can read its own
+The response to a change waits until this broker's own image shows it, so that the client can read its own
 write.
 """
 

@@ -1,4 +1,4 @@
-"""ConsumerGroupHeartbeat and ConsumerGroupDescribe (KIP-848), served by the group coordinator. Layer 3."""
+"""ConsumerGroupHeartbeat and ConsumerGroupDescribe (KIP-848), served by the group coordinator."""
 
 from __future__ import annotations
 

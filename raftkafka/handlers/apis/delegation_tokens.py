@@ -1,4 +1,4 @@
-"""Refuses requests for delegation tokens, as Apache Kafka does without `delegation.token.secret.key`. Layer 3."""
+"""Refuses requests for delegation tokens, as Apache Kafka does without `delegation.token.secret.key`."""
 
 from __future__ import annotations
 

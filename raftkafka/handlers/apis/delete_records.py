@@ -1,6 +1,6 @@
 """DeleteRecords: raise the log start of partitions that this broker leads (KIP-107).
 
-Layer 3. The new log start is on the leader's disk before any segment is deleted and before the response. Followers
+The new log start is on the leader's disk before any segment is deleted and before the response. Followers
 adopt it with their next fetch. The response waits until it is on the disk of every follower that is live or could
 be elected (I13).
 """

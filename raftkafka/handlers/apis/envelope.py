@@ -1,4 +1,4 @@
-"""Envelope: the controller decides a request that another broker has received from a client. Layer 3."""
+"""Envelope: the controller decides a request that another broker has received from a client."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Forwards client requests from any broker to the controller.
 
-Layer 3. An API that the controller serves needs no handler: `default_route` follows from its facts. A handler writes an
+An API that the controller serves needs no handler: `default_route` follows from its facts. A handler writes an
 audit line, or waits until this broker's image shows the change (`APPLY_WAIT_S`), so that the client can read its own write.
 """
 

@@ -1,4 +1,4 @@
-"""JoinGroup, SyncGroup, Heartbeat, LeaveGroup: served by the group coordinator. Layer 3."""
+"""JoinGroup, SyncGroup, Heartbeat, LeaveGroup: served by the group coordinator."""
 
 from __future__ import annotations
 

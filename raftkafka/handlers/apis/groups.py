@@ -1,4 +1,4 @@
-"""FindCoordinator, ListGroups, DescribeGroups, DescribeMemberSoftware, DeleteGroups. Layer 3."""
+"""FindCoordinator, ListGroups, DescribeGroups, DescribeMemberSoftware, DeleteGroups."""
 
 from __future__ import annotations
 

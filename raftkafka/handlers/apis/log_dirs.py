@@ -1,7 +1,4 @@
-"""DescribeLogDirs: the contents of this broker's log directories.
-
-Layer 3.
-"""
+"""DescribeLogDirs: the contents of this broker's log directories."""
 
 from __future__ import annotations
 

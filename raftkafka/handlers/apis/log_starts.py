@@ -1,6 +1,6 @@
 """Finds where the logs of added partitions begin, for the groups that have not read them yet.
 
-Layer 3. Offset 0 would be out of range once retention has deleted a record, and a consumer would then jump to the end.
+Offset 0 would be out of range once retention has deleted a record, and a consumer would then jump to the end.
 """
 
 from __future__ import annotations

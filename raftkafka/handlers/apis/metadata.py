@@ -1,7 +1,4 @@
-"""Metadata, DescribeCluster and DescribeQuorum: what the cluster looks like from this node's image.
-
-Layer 3.
-"""
+"""Metadata, DescribeCluster and DescribeQuorum: what the cluster looks like from this node's image."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The receiving broker's part in the quota `controller_mutation_rate` (KIP-599). Layer 3.
+"""The receiving broker's part in the quota `controller_mutation_rate` (KIP-599).
 
 It names the client to the controller, which keeps the buckets (`controller/mutation_quota.py`), and stops reading from a
 throttled connection. Invariant: a client is named only if the image has a quota for it.

@@ -1,4 +1,4 @@
-"""CheckNodeFiles. Layer 3. The other nodes are asked from here, because clients cannot reach dedicated controllers."""
+"""CheckNodeFiles. The other nodes are asked from here, because clients cannot reach dedicated controllers."""
 
 from __future__ import annotations
 

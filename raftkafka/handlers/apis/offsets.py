@@ -1,7 +1,4 @@
-"""ListOffsets and OffsetForLeaderEpoch: offset lookups in the logs that this broker leads.
-
-Layer 3.
-"""
+"""ListOffsets and OffsetForLeaderEpoch: offset lookups in the logs that this broker leads."""
 
 from __future__ import annotations
 

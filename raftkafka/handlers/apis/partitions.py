@@ -1,6 +1,6 @@
 """CreatePartitions, ElectLeaders and reassignments: accepted by any broker, decided by the controller.
 
-Layer 3. The response waits until this broker's own image shows the change, so that the client can read its own write.
+The response waits until this broker's own image shows the change, so that the client can read its own write.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""DescribeProblems. Layer 3. The other nodes are asked from here, because clients cannot reach dedicated controllers.
+"""DescribeProblems. The other nodes are asked from here, because clients cannot reach dedicated controllers.
 
 The response for all nodes also has the settings that differ between them, which no node can tell alone.
 """

@@ -1,4 +1,4 @@
-"""InitProducerId: an id for an idempotent producer, and the next epoch for a transactional one; DescribeProducers. Layer 3."""
+"""InitProducerId: an id for an idempotent producer, and the next epoch for a transactional one; DescribeProducers."""
 
 from __future__ import annotations
 

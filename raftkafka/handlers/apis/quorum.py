@@ -1,7 +1,5 @@
 """AddRaftVoter, RemoveRaftVoter, UpdateFeatures: accepted by any broker, carried out by the controller, which leads
 Raft.
-
-Layer 3.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """DescribeClientQuotas from this broker's image; AlterClientQuotas is accepted by any broker and decided by the
 controller.
 
-Layer 3. The response to a change waits until this broker's own image shows it, so that the client can read its own
+The response to a change waits until this broker's own image shows it, so that the client can read its own
 write.
 """
 

@@ -1,4 +1,4 @@
-"""DescribeReplicas. Layer 3. Only a replica's own node knows why it is offline."""
+"""DescribeReplicas. Only a replica's own node knows why it is offline."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""DescribeSchedules, CancelScheduled and DeliverScheduled. Layer 3."""
+"""DescribeSchedules, CancelScheduled and DeliverScheduled."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The requests that the leader of a partition serves for share groups (KIP-932). Layer 3."""
+"""The requests that the leader of a partition serves for share groups (KIP-932)."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 """The requests to the coordinator of a share group (KIP-932): heartbeats, descriptions, offsets, and the states that
-leaders store. Layer 3.
+leaders store.
 """
 
 from __future__ import annotations

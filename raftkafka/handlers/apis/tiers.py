@@ -1,4 +1,4 @@
-"""DescribeTiers. Layer 3. The other nodes are asked from here, because clients cannot reach dedicated controllers."""
+"""DescribeTiers. The other nodes are asked from here, because clients cannot reach dedicated controllers."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Topic descriptions for Metadata, built on demand and cached until they change.
 
-Layer 3. Describing tens of thousands of partitions takes a tenth of a second, and every client asks after a failover.
+Describing tens of thousands of partitions takes a tenth of a second, and every client asks after a failover.
 The work is therefore done once per image, in slices, and reuses the entries of unchanged partitions. A description
 always reflects a single image.
 """

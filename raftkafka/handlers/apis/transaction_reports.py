@@ -1,4 +1,4 @@
-"""ListTransactions and DescribeTransactions. Layer 3."""
+"""ListTransactions and DescribeTransactions."""
 
 from __future__ import annotations
 

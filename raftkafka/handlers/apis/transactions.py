@@ -1,4 +1,4 @@
-"""AddPartitionsToTxn, AddOffsetsToTxn, EndTxn and WriteTxnMarkers. Layer 3."""
+"""AddPartitionsToTxn, AddOffsetsToTxn, EndTxn and WriteTxnMarkers."""
 
 from __future__ import annotations
 

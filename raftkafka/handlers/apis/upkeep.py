@@ -1,4 +1,4 @@
-"""UnregisterBroker: accepted by any broker, carried out by the controller. Layer 3."""
+"""UnregisterBroker: accepted by any broker, carried out by the controller."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """DescribeUserScramCredentials and CheckPasswords from this broker's image; changes are sent to the controller.
 
-Layer 3. The response to a change is delayed until this broker's own image shows it, so that the user can log in here.
+The response to a change is delayed until this broker's own image shows it, so that the user can log in here.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Authorization: every request is checked before it reaches its handler. Layer 3."""
+"""Authorization: every request is checked before it reaches its handler."""

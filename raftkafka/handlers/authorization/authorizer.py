@@ -1,4 +1,4 @@
-"""The rights in force on this broker, from the ACLs in the metadata. Layer 3."""
+"""The rights in force on this broker, from the ACLs in the metadata."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks the rights to a change of the metadata against the image on which the change is decided. Layer 3.
+"""Checks the rights to a change of the metadata against the image on which the change is decided.
 
 Invariant: no other change, of a topic or of an ACL, comes between the check and the decision.
 """

@@ -1,4 +1,4 @@
-"""Rules for configs: those of a topic or a group need a right to it, and all others a right to the cluster. Layer 3.
+"""Rules for configs: those of a topic or a group need a right to it, and all others a right to the cluster.
 
 A takeover of the object store can delete records, as a restore can, so its config also needs ALTER on the cluster.
 """

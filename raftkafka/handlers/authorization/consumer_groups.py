@@ -1,4 +1,4 @@
-"""Rules for the consumer protocol (KIP-848). Layer 3.
+"""Rules for the consumer protocol (KIP-848).
 
 The coordinator chooses a member's partitions, and with a regex also its topics. So unlike the classic protocol, this one
 needs DESCRIBE on the topics too. As in Kafka, a disabled protocol is reported before a missing right.

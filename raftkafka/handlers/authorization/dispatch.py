@@ -1,4 +1,4 @@
-"""Passes only the authorized parts of a request to its handler. Layer 3."""
+"""Passes only the authorized parts of a request to its handler."""
 
 from __future__ import annotations
 

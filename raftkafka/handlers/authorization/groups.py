@@ -1,4 +1,4 @@
-"""Rules for requests about groups: some need rights to topics, too. Layer 3."""
+"""Rules for requests about groups: some need rights to topics, too."""
 
 from __future__ import annotations
 

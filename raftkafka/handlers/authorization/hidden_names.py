@@ -1,4 +1,4 @@
-"""Keeps the names of hidden topics out of error messages. Layer 3.
+"""Keeps the names of hidden topics out of error messages.
 
 A request may name a topic by its id, and the ACLs may allow its operation but deny DESCRIBE. Invariant: such a client
 gets the code of an error, but not its text, which may have the topic's name or the path of its files.

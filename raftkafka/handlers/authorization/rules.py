@@ -1,4 +1,4 @@
-"""The kinds of rules: for the cluster, for one group, and for each row of a request. Layer 3.
+"""The kinds of rules: for the cluster, for one group, and for each row of a request.
 
 A rule passes the authorized rows on and adds errors for the others to the response. Invariant: a row is passed on only
 if the client has the right to its name. Rights belong to names and an id never changes its name, so the check holds

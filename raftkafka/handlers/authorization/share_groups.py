@@ -1,4 +1,4 @@
-"""Rules for share groups (KIP-932). Layer 3. Each checks the group first, and then the topics."""
+"""Rules for share groups (KIP-932). Each checks the group first, and then the topics."""
 
 from __future__ import annotations
 

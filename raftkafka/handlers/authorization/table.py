@@ -1,4 +1,4 @@
-"""The right that each API needs, as Apache Kafka's brokers demand it. Layer 3.
+"""The right that each API needs, as Apache Kafka's brokers demand it.
 
 If an API has no row here, a node with an authorizer does not start (see `AuthorizedDispatch`), and a test fails.
 `RULES` apply on the node that receives a request, and `CONTROLLER_RULES` when the controller decides a change.

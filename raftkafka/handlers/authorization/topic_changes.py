@@ -1,4 +1,4 @@
-"""Rules for the creation, growth and deletion of topics. Layer 3.
+"""Rules for the creation, growth and deletion of topics.
 
 Kafka reports a repeated topic before it checks any right. A row without the right is never passed on for that: it gets
 the earlier error here.

@@ -1,4 +1,4 @@
-"""Rules for requests that write records, read them or describe topics. Layer 3."""
+"""Rules for requests that write records, read them or describe topics."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rules for requests of transactional producers: WRITE on the transactional id, and the rights to what they write. Layer 3."""
+"""Rules for requests of transactional producers: WRITE on the transactional id, and the rights to what they write."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Layer 3: the way of a request from a connection to its handler."""
+"""The way of a request from a connection to its handler."""

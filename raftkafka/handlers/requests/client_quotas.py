@@ -1,6 +1,6 @@
 """Enforces client quotas: the bytes per second that a user or client id may produce and fetch here (KIP-13, KIP-219).
 
-Layer 3. As in Kafka, a rate is measured over `quota.window.num` windows of `quota.window.size.seconds`. A client that
+As in Kafka, a rate is measured over `quota.window.num` windows of `quota.window.size.seconds`. A client that
 exceeds its quota still gets its response, with a throttle time, and its connection stops reading for that long
 (`RequestContext.throttled_s`). The cost is one check per request, or none if the cluster has no quotas. A throttled
 fetch returns its records, whereas Kafka discards them; the long-term rate is the same.

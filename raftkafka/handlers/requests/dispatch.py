@@ -1,4 +1,4 @@
-"""Routes a request to its handler, and applies metrics, rights, quotas and `NodesOnly`, in this order. Layer 3.
+"""Routes a request to its handler, and applies metrics, rights, quotas and `NodesOnly`, in this order.
 
 Invariant: the metrics count the response as the client gets it, whatever has refused the request or some of its rows.
 """

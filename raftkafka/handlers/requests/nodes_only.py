@@ -1,4 +1,4 @@
-"""Keeps clients from sending what only nodes may send. Layer 3.
+"""Keeps clients from sending what only nodes may send.
 
 Such requests change leadership or act for authenticated clients, so only an authenticated node may send them, and only
 with its own id. This holds with and without an authorizer.

@@ -1,6 +1,6 @@
 """Decides which client requests wait, so that a node does not refuse what the cluster has announced.
 
-Layer 3. A request waits for up to three things, in this order: the start of this node, metadata that other nodes already
+A request waits for up to three things, in this order: the start of this node, metadata that other nodes already
 have, and the logs of partitions that this node is about to lead. Invariants: every wait is bounded; requests of nodes
 never wait, because they bring about what the others wait for; a request for partitions that this node leads never waits.
 

@@ -1,4 +1,4 @@
-"""The dependencies of request handlers. Layer 3."""
+"""The dependencies of request handlers."""
 
 from __future__ import annotations
 

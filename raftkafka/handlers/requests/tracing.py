@@ -1,6 +1,6 @@
 """Request spans: wraps the dispatcher and replaces the controller queue when tracing is enabled.
 
-Layer 3. Handlers need no tracing code, because their phases are visible from outside: a produce has appended when its
+Handlers need no tracing code, because their phases are visible from outside: a produce has appended when its
 handler returns, and waits for replicas until its response is ready. Records stay opaque: trace headers in them are for
 consumers, and each request starts its own trace.
 """

@@ -1,1 +1,1 @@
-"""Layer 4: the listeners that speak Kafka's protocol and the native one, to clients and to other nodes."""
+"""The listeners that speak Kafka's protocol and the native one, to clients and to other nodes."""

@@ -1,4 +1,4 @@
-"""Limits the rate of new connections: `max.connection.creation.rate` and per-address quotas. Layer 4.
+"""Limits the rate of new connections: `max.connection.creation.rate` and per-address quotas.
 
 A connection above the rate is accepted, but not served until it is due. The client waits, as it does with Apache Kafka,
 which delays the accept. Invariant: a connection that would wait too long is refused and not counted, so a flood leaves no

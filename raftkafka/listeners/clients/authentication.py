@@ -1,6 +1,6 @@
 """Authenticates one connection: it answers SaslHandshake and SaslAuthenticate in place of the dispatch.
 
-Layer 4. Nodes prove that they know the cluster secret, and clients log in with a mechanism of the listener. Both drive
+Nodes prove that they know the cluster secret, and clients log in with a mechanism of the listener. Both drive
 one `LoginState`. Invariants: `context.node_id` and `context.principal` are set only when a login completes. A failure
 reaches the audit log at once, even if the client does not wait for the answer. A login that the node cannot
 decide never gets a response with an error code, because clients take every such code for a wrong password.

@@ -1,4 +1,4 @@
-"""Logs why the node closes a client connection. Layer 4."""
+"""Logs why the node closes a client connection."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The interface between a client connection and the rest of its node. Layer 4."""
+"""The interface between a client connection and the rest of its node."""
 
 from __future__ import annotations
 

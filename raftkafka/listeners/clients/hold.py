@@ -1,6 +1,6 @@
 """Keeps the next request of a connection in the receive buffer until the node is ready for it.
 
-Layer 4. Invariant: a held request has had no effect, and no later request of its connection is read. It is decoded again
+Invariant: a held request has had no effect, and no later request of its connection is read. It is decoded again
 after each wait, so its topic names resolve against the newest metadata and its records need no copy.
 """
 

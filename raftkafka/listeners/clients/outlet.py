@@ -1,4 +1,4 @@
-"""Sends the responses of one connection, and closes its transport. Layer 4.
+"""Sends the responses of one connection, and closes its transport.
 
 The transport writes small responses at once. Large ones and regions of files go to the sender
 (docs/design/connections.md). Invariants: only one of the two has unsent bytes at any time, so the bytes leave in order.

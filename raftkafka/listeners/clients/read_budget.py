@@ -1,4 +1,4 @@
-"""Limits the bytes that the connections of a node receive in one loop iteration. Layer 4.
+"""Limits the bytes that the connections of a node receive in one loop iteration.
 
 The event loop reads every readable socket before it runs a timer, and each socket may hold megabytes.
 """

@@ -1,4 +1,4 @@
-"""Which pipelined requests of a Kafka client wait for an earlier response. Layer 4.
+"""Which pipelined requests of a Kafka client wait for an earlier response.
 
 Apache Kafka handles one request per connection at a time, so a client may send a write and then a read without
 waiting, and expect the read to see the write. A node handles requests concurrently, but holds back the request after

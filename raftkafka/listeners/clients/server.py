@@ -1,4 +1,4 @@
-"""One client listener and its connections. Layer 4."""
+"""One client listener and its connections."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Layer 4: the HTTP listener: connection limits, authentication, metrics and health. The console serves other paths."""
+"""The HTTP listener: connection limits, authentication, metrics and health. The console serves other paths."""

@@ -1,6 +1,6 @@
 """Authenticates HTTP callers: browsers by session, programs by token.
 
-Layer 4. There is one token, the operator's. With authorization enabled, users can also log in with their passwords.
+There is one token, the operator's. With authorization enabled, users can also log in with their passwords.
 Invariants: the cookie, which a browser sends automatically, authorizes no change without the session's CSRF token,
 which only our pages can read; wrong tokens and passwords are rate-limited and audited; a login ends when the password
 that it used is changed or deleted; all tables are bounded.

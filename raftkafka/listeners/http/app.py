@@ -1,4 +1,4 @@
-"""The entry point for HTTP requests: checks the host, the origin and the caller. Layer 4.
+"""The entry point for HTTP requests: checks the host, the origin and the caller.
 
 The read-only endpoints `/metrics` and `/health/*` are served here. With authorization enabled, the metrics require the
 right to describe the cluster, because they contain names. All other paths go to the console, if enabled, which is

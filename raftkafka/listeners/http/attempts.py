@@ -1,4 +1,4 @@
-"""The limit on failed logins from one address. Layer 4.
+"""The limit on failed logins from one address.
 
 Several programs can share an address, and one of them may keep sending an outdated password. Two rules serve the others:
 

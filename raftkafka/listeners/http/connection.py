@@ -1,6 +1,6 @@
 """One connection to the HTTP listener: uvicorn's protocol with our limits.
 
-Layer 4. A client that sends or reads too slowly is disconnected at a deadline. Closing a connection cancels the task of
+A client that sends or reads too slowly is disconnected at a deadline. Closing a connection cancels the task of
 its request, so no work continues for a client that has left.
 
 uvicorn documents no way to serve a connection that it has not accepted, or to limit it. So this module alone imports

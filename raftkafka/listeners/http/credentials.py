@@ -1,4 +1,4 @@
-"""What an HTTP request says about its caller. Layer 4, pure."""
+"""What an HTTP request says about its caller. Pure."""
 
 from __future__ import annotations
 

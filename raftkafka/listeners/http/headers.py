@@ -1,4 +1,4 @@
-"""The security headers of every response. Layer 4, pure.
+"""The security headers of every response. Pure.
 
 They forbid resources from other origins, scripts other than our own files, and framing by other pages.
 """

@@ -1,4 +1,4 @@
-"""Checks the Host and Origin headers of requests. Layer 4, pure.
+"""Checks the Host and Origin headers of requests. Pure.
 
 A web page can point its own domain at this address (DNS rebinding), and the browser then lets it read our responses.
 That domain appears in `Host`, so the listener accepts only known names. An IP address cannot be rebound. Probes and

@@ -1,4 +1,4 @@
-"""The limits of an HTTP listener. Layer 4."""
+"""The limits of an HTTP listener."""
 
 from __future__ import annotations
 

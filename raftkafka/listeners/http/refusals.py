@@ -1,4 +1,4 @@
-"""Writes the refusals and failed logins of the HTTP port to the audit log. Layer 4.
+"""Writes the refusals and failed logins of the HTTP port to the audit log.
 
 A client needs no login to vary its path or the name that it claims, and each variation would be a new entry. Beyond
 `DETAILS_MAX` variations in a minute, the refusals of such an address are therefore only counted.

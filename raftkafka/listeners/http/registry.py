@@ -1,4 +1,4 @@
-"""The HTTP side of the schema registry: identifies the caller, and passes its request on. Layer 4.
+"""The HTTP side of the schema registry: identifies the caller, and passes its request on.
 
 Invariant: the bodies that are being received or answered take a bounded amount of memory.
 """

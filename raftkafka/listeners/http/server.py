@@ -1,6 +1,6 @@
 """The HTTP listener: uvicorn's HTTP/1.1 protocol on the node's event loop, with a connection limit.
 
-Layer 4. Only uvicorn's protocol class is used, not its signal handlers, threads or access log;
+Only uvicorn's protocol class is used, not its signal handlers, threads or access log;
 see docs/design/connections.md.
 """
 

@@ -1,4 +1,4 @@
-"""Normalizes the request target, which may be in origin form or absolute form (RFC 9112, section 3.2). Layer 4, pure."""
+"""Normalizes the request target, which may be in origin form or absolute form (RFC 9112, section 3.2). Pure."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """One ZooKeeper connection: parses requests, passes them to the service, and sends replies and events.
 
-Layer 4. Invariants: replies are sent in request order, and events and replies in the order in which the service
+Invariants: replies are sent in request order, and events and replies in the order in which the service
 delivers them. A request that is not a write starts only after all earlier ones are answered, so it sees their effects
 and no reply is older than a preceding event. Pending requests, received bytes and unsent bytes are bounded. A failure
 affects only its own connection.

@@ -1,6 +1,6 @@
 """The listening socket of the ZooKeeper port, and its connections.
 
-Layer 4. Invariant: connections never exceed the total or per-address limit; an excess connection is closed before it is
+Invariant: connections never exceed the total or per-address limit; an excess connection is closed before it is
 read. Beyond loopback, the port answers only four-letter words that reveal no client, session or path.
 """
 

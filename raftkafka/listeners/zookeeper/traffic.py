@@ -1,4 +1,4 @@
-"""Frame counts and response times, for one connection or the whole port. Layer 4."""
+"""Frame counts and response times, for one connection or the whole port."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""The steps of `metadata.apply`, and the draft that they change. Layer 1, pure."""
+"""The steps of `metadata.apply`, and the draft that they change. Pure."""

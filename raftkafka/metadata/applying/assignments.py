@@ -1,6 +1,6 @@
 """Applies replica assignments, unclean elections and adopted heads.
 
-Layer 1, pure, total. `put` is the one place where a changed partition enters a draft, so that a reassignment is
+Pure, total. `put` is the one place where a changed partition enters a draft, so that a reassignment is
 completed by whichever change makes it complete: its last replica joining the ISR, a fenced broker, an election.
 """
 

@@ -1,4 +1,4 @@
-"""Applies the commands of backups and restores. Layer 1, pure. Invariant: only a running restore has marked topics."""
+"""Applies the commands of backups and restores. Pure. Invariant: only a running restore has marked topics."""
 
 from __future__ import annotations
 

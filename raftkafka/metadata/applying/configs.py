@@ -1,6 +1,6 @@
 """Applies topic, group, broker and cluster-wide configs, and their effects on partitions.
 
-Layer 1, pure. Total, like `apply`: invalid configs are refused here too. When eligibility rules change,
+Pure. Total, like `apply`: invalid configs are refused here too. When eligibility rules change,
 `election.reviewed` reevaluates all affected partitions in the same step (I4).
 """
 

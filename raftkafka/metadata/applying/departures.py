@@ -1,6 +1,6 @@
 """Applies the removal of brokers from the image.
 
-Layer 1, pure, total. Invariant: every replica is on a registered broker.
+Pure, total. Invariant: every replica is on a registered broker.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The mutable image that `apply` writes to while it processes one entry.
 
-Layer 1, pure. The base image is never modified. Each of its maps, and a topic's partitions, are copied on first write,
+Pure. The base image is never modified. Each of its maps, and a topic's partitions, are copied on first write,
 once per entry. Such a copy is flat and takes microseconds per thousand items.
 """
 

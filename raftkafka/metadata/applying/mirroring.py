@@ -1,4 +1,4 @@
-"""Applies the commands of links. Layer 1, pure. Total, like `apply`.
+"""Applies the commands of links. Pure. Total, like `apply`.
 
 Invariant: the link of a topic that is not promoted exists, and is not promoted either.
 """

@@ -1,6 +1,6 @@
 """Applies changes of the heads of tiered partitions, and of the cluster's claim on the object store.
 
-Layer 1, pure. A partition's *head* says which offsets the object store has, and names the manifest object that lists them.
+Pure. A partition's *head* says which offsets the object store has, and names the manifest object that lists them.
 Invariants: a manifest counts only if the current leader has built it on the current one, so a deposed leader or a repeated
 entry changes nothing (O2). A head's start and end never go back while its topic is tiered (O5).
 """

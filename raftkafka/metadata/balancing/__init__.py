@@ -1,6 +1,6 @@
 """Plans where replicas and preferred leaders should be, with as few copies as possible (docs/design/replication.md).
 
-Layer 1, pure; may pause. Invariants: a plan keeps the number of replicas of every partition, and adds replicas only to
+Pure; may pause. Invariants: a plan keeps the number of replicas of every partition, and adds replicas only to
 available brokers that have room. It makes two replicas share a machine or a rack only to empty a leaving broker that has
 no better successor.
 """

@@ -1,4 +1,4 @@
-"""Drains brokers: plans the moves that take every replica off those that leave. Layer 1, pure."""
+"""Drains brokers: plans the moves that take every replica off those that leave. Pure."""
 
 from __future__ import annotations
 

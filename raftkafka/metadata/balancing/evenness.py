@@ -1,6 +1,6 @@
 """Evens out the replicas and the bytes of the brokers.
 
-Layer 1, pure. The counts decide how many replicas move between which brokers. Topics and sizes decide which replicas
+Pure. The counts decide how many replicas move between which brokers. Topics and sizes decide which replicas
 these are, so they cost no further move. Only bytes that are still uneven afterwards cause exchanges.
 """
 

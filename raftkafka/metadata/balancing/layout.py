@@ -1,4 +1,4 @@
-"""The placement of all replicas while a plan is made. Layer 1, pure."""
+"""The placement of all replicas while a plan is made. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Evens out the preferred leaders by reordering replicas, which copies nothing. Layer 1, pure."""
+"""Evens out the preferred leaders by reordering replicas, which copies nothing. Pure."""
 
 from __future__ import annotations
 

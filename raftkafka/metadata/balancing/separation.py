@@ -1,4 +1,4 @@
-"""Plans the moves that put a partition's replicas on different machines and racks. Layer 1, pure."""
+"""Plans the moves that put a partition's replicas on different machines and racks. Pure."""
 
 from __future__ import annotations
 

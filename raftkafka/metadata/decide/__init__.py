@@ -1,6 +1,6 @@
 """Decisions: pure functions from an image and a request to commands and a response, a module per family.
 
-Layer 1. `decide` never changes anything: the commands do, once Raft has committed them. They are guarded, so a decision
+`decide` never changes anything: the commands do, once Raft has committed them. They are guarded, so a decision
 that has become stale in between is refused by `apply`, and the response, which is built from the resulting image,
 reports that.
 """

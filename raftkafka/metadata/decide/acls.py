@@ -1,6 +1,6 @@
 """Decisions and answers about access control lists: CreateAcls, DeleteAcls, DescribeAcls (KIP-140, KIP-290).
 
-Layer 1, pure. Each ACL of a request is decided independently. Messages are Kafka's where tools show them.
+Pure. Each ACL of a request is decided independently. Messages are Kafka's where tools show them.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The brokers on which new partitions may be placed.
 
-Layer 1, pure. A fenced broker counts: it copies its replica when it is back. One broker has to be active, because it leads now.
+Pure. A fenced broker counts: it copies its replica when it is back. One broker has to be active, because it leads now.
 """
 
 from __future__ import annotations

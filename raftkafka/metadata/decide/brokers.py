@@ -1,6 +1,6 @@
 """Decisions about brokers: registration, fencing, controlled shutdown.
 
-Layer 1, pure. Whether a broker is alive is soft state of the controller and is passed as an argument. `apply` derives
+Pure. Whether a broker is alive is soft state of the controller and is passed as an argument. `apply` derives
 the consequences of a broker joining or leaving. Sources: KIP-631, KIP-841, KIP-966.
 """
 

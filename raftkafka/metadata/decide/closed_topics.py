@@ -1,4 +1,4 @@
-"""Topics that are closed to clients' writes, because the cluster itself fills them from a source. Layer 1, pure.
+"""Topics that are closed to clients' writes, because the cluster itself fills them from a source. Pure.
 
 Such a topic has a *mirror state* (`Mirror`), whose `link` names what fills it: a link, or a restore.
 """

@@ -1,6 +1,6 @@
 """Decisions about configs: IncrementalAlterConfigs (KIP-339) of topics, of groups, of brokers, and of all brokers.
 
-Layer 1, pure. Each resource of a request is decided independently and atomically. Codes and messages are Kafka's where
+Pure. Each resource of a request is decided independently and atomically. Codes and messages are Kafka's where
 tools may read them. APPEND and SUBTRACT are resolved here, so that the command carries the final list. As in Kafka, only
 the configs that result are checked: deleting a key that is not set succeeds, even if it is unknown or cannot be set.
 """

@@ -1,4 +1,4 @@
-"""Checks the connection limits that a change of broker configs would put in force. Layer 1, pure."""
+"""Checks the connection limits that a change of broker configs would put in force. Pure."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Decisions about planned elections: ElectLeaders, and automatic leader balancing.
 
-Layer 1, pure. Sources: KIP-183, KIP-460; the balance is that of Kafka's ZooKeeper-era controller
+Pure. Sources: KIP-183, KIP-460; the balance is that of Kafka's ZooKeeper-era controller
 (`KafkaController.checkAndTriggerAutoLeaderRebalance`), which honours `leader.imbalance.per.broker.percentage`.
 """
 

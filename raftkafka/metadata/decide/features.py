@@ -1,6 +1,6 @@
 """Decisions about the feature level of the metadata.
 
-Layer 1, pure. Every registered broker has to support a level before it takes effect. That includes fenced brokers, so
+Pure. Every registered broker has to support a level before it takes effect. That includes fenced brokers, so
 that they can rejoin. Source: KIP-584.
 """
 

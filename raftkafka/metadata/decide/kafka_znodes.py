@@ -1,6 +1,6 @@
 """Translates ZooKeeper writes to Kafka's znodes into metadata commands.
 
-Layer 1, pure. As in the ZooKeeper era, tools create topics, partitions, configs, reassignments and elections by writing
+Pure. As in the ZooKeeper era, tools create topics, partitions, configs, reassignments and elections by writing
 nodes; here the write goes through the same decisions as the requests of other clients. An invalid write, which Kafka's
 controller would clean up afterwards, is refused at once, with ZooKeeper's errors, and leaves nothing behind. Formats
 and rules: Kafka 2.4 `AdminZkClient`, `KafkaController`.

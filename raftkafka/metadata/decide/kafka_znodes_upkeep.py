@@ -1,6 +1,6 @@
 """The controller's cleanup of Kafka's admin znodes as reassignments, elections and deletions complete.
 
-Layer 1, pure. Tools watch for these nodes to shrink and disappear; the timing does not matter. Kafka's counterparts are
+Pure. Tools watch for these nodes to shrink and disappear; the timing does not matter. Kafka's counterparts are
 in `KafkaController` (2.4): `maybeRemoveFromZkReassignment`, `removePartitionsFromPreferredReplicaElection`,
 `TopicDeletionManager`.
 """

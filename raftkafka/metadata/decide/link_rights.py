@@ -1,6 +1,6 @@
 """Decides how the ACLs and quotas of this cluster follow those of a link's source (docs/design/links.md).
 
-Layer 1, pure. A right is noted as the link's before it is added and until it is removed, so a failover between two
+Pure. A right is noted as the link's before it is added and until it is removed, so a failover between two
 entries leaves none behind. Invariant (L11): a link never brings back an ACL that allows and was removed here.
 """
 

@@ -1,4 +1,4 @@
-"""Decisions about links and their topics. Layer 1, pure. The functions return commands, or raise ApiError.
+"""Decisions about links and their topics. Pure. The functions return commands, or raise ApiError.
 
 What links share with restores is in `closed_topics`, and can be imported from here too.
 """

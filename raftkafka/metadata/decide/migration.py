@@ -1,6 +1,6 @@
 """The migration of a cluster whose feature level is below the lowest that this release serves.
 
-Layer 1, pure. Invariant: one decision registers all nodes and raises the level. Until then the metadata changes only
+Pure. Invariant: one decision registers all nodes and raises the level. Until then the metadata changes only
 if the leader has a new address, so the earlier release can still start on every disk. See docs/design/raft.md.
 """
 

@@ -1,4 +1,4 @@
-"""Decides how many replicas a mirrored topic gets. Layer 1, pure.
+"""Decides how many replicas a mirrored topic gets. Pure.
 
 A user who creates a topic during a restart gets an error and tries again. A link must go on copying, so it counts the
 brokers that are shut down too. They copy their replicas when they are back.

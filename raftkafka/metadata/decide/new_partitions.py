@@ -1,6 +1,6 @@
 """Decisions about topics that grow: CreatePartitions (KIP-195).
 
-Layer 1, pure. Topics only ever grow: removing a partition would lose its records. Each topic of a request is decided
+Pure. Topics only ever grow: removing a partition would lose its records. Each topic of a request is decided
 independently and in order; messages are Kafka's where tools may read them.
 """
 

@@ -1,6 +1,6 @@
 """Decisions about partitions: the leaders' ISR changes, and lost replicas.
 
-Layer 1, pure. The checks run twice: here for a precise answer and in `apply` for safety, because the image may change
+Pure. The checks run twice: here for a precise answer and in `apply` for safety, because the image may change
 in between. Sources: KIP-497, KIP-841, KIP-903.
 """
 

@@ -1,6 +1,6 @@
 """Decisions about producer ids (KIP-730).
 
-Layer 1, pure. A block is the broker's as soon as the command is committed; one whose answer was lost stays unused.
+Pure. A block is the broker's as soon as the command is committed; one whose answer was lost stays unused.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decisions about the promotion of mirrored topics. Layer 1, pure. The functions return commands, or raise ApiError."""
+"""Decisions about the promotion of mirrored topics. Pure. The functions return commands, or raise ApiError."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rule for the configs of a topic that keeps the unfinished records of share groups. Layer 1, pure."""
+"""The rule for the configs of a topic that keeps the unfinished records of share groups. Pure."""
 
 from __future__ import annotations
 

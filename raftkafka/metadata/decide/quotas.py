@@ -1,6 +1,6 @@
 """Decisions and answers about client quotas: AlterClientQuotas and DescribeClientQuotas (KIP-546).
 
-Layer 1, pure. Each entity of a request is decided independently. Codes and messages are Kafka's where tools may read
+Pure. Each entity of a request is decided independently. Codes and messages are Kafka's where tools may read
 them.
 """
 

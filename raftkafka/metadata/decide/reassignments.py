@@ -1,6 +1,6 @@
 """Decisions about replica moves: AlterPartitionReassignments and ListPartitionReassignments (KIP-455).
 
-Layer 1, pure. Each partition of a request is decided independently; `apply` advances and completes a reassignment once
+Pure. Each partition of a request is decided independently; `apply` advances and completes a reassignment once
 it has begun. Messages are Kafka's where tools may read them.
 """
 

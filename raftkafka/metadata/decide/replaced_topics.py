@@ -1,6 +1,6 @@
 """How a restore replaces an empty topic that has a name it needs, such as one that an early client has created.
 
-Layer 1, pure. Invariant: no write is lost. The topic is first *held*, which closes it like a topic of the restore. Only
+Pure. Invariant: no write is lost. The topic is first *held*, which closes it like a topic of the restore. Only
 a leader that knows of the hold can confirm that its log is empty, and only then is the topic deleted. A held topic that
 has records after all, or whose restore is cancelled, is released with all that it had.
 """

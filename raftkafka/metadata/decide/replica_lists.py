@@ -1,6 +1,6 @@
 """Validates user-supplied replica lists, with Kafka's error messages.
 
-Layer 1, pure. Kafka's counterpart is `ReplicationControlManager.validateManualPartitionAssignment`.
+Pure. Kafka's counterpart is `ReplicationControlManager.validateManualPartitionAssignment`.
 """
 
 from __future__ import annotations

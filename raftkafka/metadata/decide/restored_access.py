@@ -1,4 +1,4 @@
-"""Decides which users and ACLs a restore of everything brings back. Layer 1, pure.
+"""Decides which users and ACLs a restore of everything brings back. Pure.
 
 Invariant: unless the operator asks for it, a restore grants nothing that is known to have been revoked after its restore point.
 """

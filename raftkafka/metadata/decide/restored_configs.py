@@ -1,4 +1,4 @@
-"""The configs that restored topics get. Layer 1, pure.
+"""The configs that restored topics get. Pure.
 
 A topic inherits its retention from its cluster's defaults. With another cluster's defaults, restored records could be
 deleted as soon as their topic opens. So a restore point notes these defaults, and a restore sets those that keep more on

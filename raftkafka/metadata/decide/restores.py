@@ -1,4 +1,4 @@
-"""Decides whether a restore from a backup may begin, and how it ends. Layer 1, pure.
+"""Decides whether a restore from a backup may begin, and how it ends. Pure.
 
 Invariant: a restore overwrites nothing. It creates topics, replaces only empty ones, and adds the users, ACLs, quotas and
 configs that the cluster lacks. `saved` is always the image in a restore point, and `image` that of this cluster.

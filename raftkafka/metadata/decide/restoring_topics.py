@@ -1,6 +1,6 @@
 """The life of a topic that is being restored: it is created closed, gets its groups' offsets, and is opened.
 
-Layer 1, pure. Such a topic is stored like a link's mirror, with RESTORE_MARK as the link's name. The backup knows this
+Pure. Such a topic is stored like a link's mirror, with RESTORE_MARK as the link's name. The backup knows this
 only through the functions here.
 """
 

@@ -1,6 +1,6 @@
 """The rules for the configs of a schedule.
 
-Layer 1, pure. Invariant (D5): a topic is a schedule from its creation on, and keeps its target. So each of its records has
+Pure. Invariant (D5): a topic is a schedule from its creation on, and keeps its target. So each of its records has
 a due time, and a writer whose ACLs were checked for that target.
 """
 

@@ -1,4 +1,4 @@
-"""Decides the request that empties the schema registry. Layer 1, pure."""
+"""Decides the request that empties the schema registry. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decides SyncScopes. Layer 1, pure.
+"""Decides SyncScopes. Pure.
 
 Each prefix of each section is an empty znode. Nodes of every release replicate and keep these, so they need no feature
 level, and no ZooKeeper client can write below /cluster.

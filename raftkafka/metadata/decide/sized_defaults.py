@@ -1,6 +1,6 @@
 """Decides the defaults that follow the number of brokers while the settings leave them unset.
 
-Layer 1, pure. Invariant: a higher `min.insync.replicas` stops no writes, and takes from no existing topic the replica that
+Pure. Invariant: a higher `min.insync.replicas` stops no writes, and takes from no existing topic the replica that
 it could spare. A topic with two replicas keeps the old minimum as its own config.
 """
 

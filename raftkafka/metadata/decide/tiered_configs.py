@@ -1,6 +1,6 @@
 """The configs that a tiered topic may have (KIP-405, KIP-950, KIP-1241).
 
-Layer 1, pure. As in Kafka, the rules hold for the values in force, so the controller's defaults count too.
+Pure. As in Kafka, the rules hold for the values in force, so the controller's defaults count too.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Decides AlterTiers, with which leaders change the heads of their tiered partitions.
 
-Layer 1, pure. A partition's *head* says which offsets the object store has, and names the manifest object that lists them.
+Pure. A partition's *head* says which offsets the object store has, and names the manifest object that lists them.
 `metadata/applying/tiers.py` checks the leader epoch and the generation of each change.
 """
 

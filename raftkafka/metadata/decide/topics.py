@@ -1,6 +1,6 @@
 """Decisions about topics: CreateTopics and DeleteTopics.
 
-Layer 1, pure. Each topic of a request is decided independently and in order, as Kafka does: a rejected topic does not
+Pure. Each topic of a request is decided independently and in order, as Kafka does: a rejected topic does not
 affect the others. Messages are Kafka's where tools may read them.
 """
 

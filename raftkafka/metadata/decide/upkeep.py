@@ -1,6 +1,6 @@
 """Decisions about the controller's goals, and the steps towards them (docs/design/replication.md).
 
-Layer 1, pure. Invariant: replicas leave a broker only through reassignments, which end when every new replica is in
+Pure. Invariant: replicas leave a broker only through reassignments, which end when every new replica is in
 sync. No step therefore removes the last complete copy of a partition (I1).
 """
 

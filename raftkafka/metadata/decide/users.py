@@ -1,6 +1,6 @@
 """Decisions and answers about users: AlterUserScramCredentials and DescribeUserScramCredentials (KIP-554).
 
-Layer 1, pure. All changes of one user are made, or none. Codes and messages are Kafka's.
+Pure. All changes of one user are made, or none. Codes and messages are Kafka's.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Decisions for ZooKeeper clients: opening, moving and ending sessions. Tree changes are passed through.
 
-Layer 1, pure. A change is evaluated when it is applied (`metadata.znodes.operations`). This module only ensures that it
+Pure. A change is evaluated when it is applied (`metadata.znodes.operations`). This module only ensures that it
 fits in a Raft entry and addresses the node that the client means.
 """
 

@@ -1,1 +1,1 @@
-"""What the controller concludes from the brokers' disks. None of it is stored. Layer 1, pure; may pause."""
+"""What the controller concludes from the brokers' disks. None of it is stored. Pure; may pause."""

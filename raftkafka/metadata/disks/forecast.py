@@ -1,6 +1,6 @@
 """How full the disks will be when the copies in flight have ended, and which moves they can take.
 
-Layer 1, pure; may pause. Invariant: a move begins only above the reserve and a gap, and is withdrawn at the reserve
+Pure; may pause. Invariant: a move begins only above the reserve and a gap, and is withdrawn at the reserve
 (`model.disk_room`). A broker that has not reported has no room.
 """
 

@@ -1,6 +1,6 @@
 """Says why replicas cannot move: a lack of disk space, a silent broker, or a throttle below the write rate.
 
-Layer 1, pure; may pause.
+Pure; may pause.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What the brokers have told about their disks, and how fast the partitions grow. Layer 1, pure; may pause."""
+"""What the brokers have told about their disks, and how fast the partitions grow. Pure; may pause."""
 
 from __future__ import annotations
 

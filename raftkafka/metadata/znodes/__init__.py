@@ -1,1 +1,1 @@
-"""The ZooKeeper tree and its sessions as a part of the metadata image. Layer 1, pure."""
+"""The ZooKeeper tree and its sessions as a part of the metadata image. Pure."""

@@ -1,6 +1,6 @@
 """Applies ZooKeeper commands: session changes and tree operations.
 
-Layer 1, pure. Total, like `metadata.apply`. A failed operation does not fail its command: its result or error becomes
+Pure. Total, like `metadata.apply`. A failed operation does not fail its command: its result or error becomes
 an outcome for the client. A session and its ephemeral nodes are removed in one step.
 """
 

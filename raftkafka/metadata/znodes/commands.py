@@ -1,6 +1,6 @@
 """The ZooKeeper commands and their encoding: a part of `metadata.commands`.
 
-Layer 1, pure. An operation's result is known only when it is applied. Every node computes the same result, and the
+Pure. An operation's result is known only when it is applied. Every node computes the same result, and the
 broker that holds the session reads it there (`Applied.outcomes`).
 """
 

@@ -1,6 +1,6 @@
 """The watch events to fire when a snapshot replaces the tree.
 
-Layer 1, pure. Intermediate changes are unknown, so each node's difference is reported once, as ZooKeeper does for the
+Pure. Intermediate changes are unknown, so each node's difference is reported once, as ZooKeeper does for the
 watches that a client sets again after it has reconnected (`DataTree.setWatches`).
 """
 

@@ -1,6 +1,6 @@
 """A mutable tree that records its watch events.
 
-Layer 1, pure. `mark` and `back_to` roll back an operation that fails halfway; both are cheap because the maps are
+Pure. `mark` and `back_to` roll back an operation that fails halfway; both are cheap because the maps are
 persistent. Events follow ZooKeeper's order (`DataTree`): a node's event precedes its parent's.
 """
 

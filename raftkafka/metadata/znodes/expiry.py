@@ -1,6 +1,6 @@
 """Expiry of ZooKeeper sessions: soft state of the controller.
 
-Layer 1, pure; `now` is the controller's loop clock in seconds. Brokers report in batches how long each session has been
+Pure; `now` is the controller's loop clock in seconds. Brokers report in batches how long each session has been
 idle; they send ages because their clocks differ from the controller's. If a broker cannot reach the controller, its
 sessions expire unless their clients move to another broker in time, as in ZooKeeper. A session that `expired` returns
 ends only when its EndZkSession is committed.

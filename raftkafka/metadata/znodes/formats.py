@@ -1,6 +1,6 @@
 """The content of Kafka's nodes: JSON as its ZooKeeper-era brokers and tools write and read it.
 
-Layer 1, pure. Sources: Kafka 2.4 `kafka.zk.ZkData`; data written by tools is parsed here too, and malformed data is
+Pure. Sources: Kafka 2.4 `kafka.zk.ZkData`; data written by tools is parsed here too, and malformed data is
 refused with BADARGUMENTS.
 """
 

@@ -1,6 +1,6 @@
 """The rarely changing znodes that Kafka's brokers write. Here they are stored in the tree when the image changes.
 
-Layer 1, pure, total. The image is authoritative; these nodes follow it within the same entry, so that they have the
+Pure, total. The image is authoritative; these nodes follow it within the same entry, so that they have the
 versions, times and events that a ZooKeeper client expects. Paths and formats are those of `kafka.zk.ZkData` (2.4).
 """
 

@@ -1,6 +1,6 @@
 """Validates and executes a client's operation on the tree.
 
-Layer 1, pure. Rules and their precedence are ZooKeeper's (`PrepRequestProcessor.pRequest2Txn`, `DataTree`, 3.8): which
+Pure. Rules and their precedence are ZooKeeper's (`PrepRequestProcessor.pRequest2Txn`, `DataTree`, 3.8): which
 of two errors a client sees is part of what its programs rely on. Total: whatever the operation, the outcome is a
 result; one that is refused, a whole Multi included, leaves nothing behind. Limits that ZooKeeper does not have answer
 QUOTAEXCEEDED.

@@ -1,6 +1,6 @@
 """Restricts client writes to Kafka's znodes when they are applied.
 
-Layer 1, pure. `decide.znodes` turns meaningful writes into metadata commands. Any plain write that remains would make
+Pure. `decide.znodes` turns meaningful writes into metadata commands. Any plain write that remains would make
 the tree contradict the image, and is refused with NOAUTH.
 """
 

@@ -1,6 +1,6 @@
 """Evaluates ZooKeeper's access control lists.
 
-Layer 1, pure. The rules are those of `PrepRequestProcessor.fixupACL` and `ZooKeeperServer.checkACL` (3.8), with the
+Pure. The rules are those of `PrepRequestProcessor.fixupACL` and `ZooKeeperServer.checkACL` (3.8), with the
 schemes that a client can have here: `world`, `ip`, `digest`. `super`, which no client can authenticate as, may do
 everything.
 """

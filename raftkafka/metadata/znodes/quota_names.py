@@ -1,6 +1,6 @@
 """Renames quota znodes to Kafka's names when the feature level reaches the one that uses them.
 
-Layer 1, pure, total. Below that level, the quotas of the user "a~b" are in /config/users/a~b, where Kafka's tools do
+Pure, total. Below that level, the quotas of the user "a~b" are in /config/users/a~b, where Kafka's tools do
 not look. Content that a tool wrote to /config/users/a%7Eb (such as credentials) is kept, but its possibly stale quotas
 are replaced.
 """

@@ -1,6 +1,6 @@
 """The usage of ZooKeeper quotas, which clients read from `zookeeper_stats`.
 
-Layer 1, pure. ZooKeeper counts with each change (`DataTree.updateQuotaStat`) and leaves version, times and watches of
+Pure. ZooKeeper counts with each change (`DataTree.updateQuotaStat`) and leaves version, times and watches of
 the node alone. Here the numbers are computed from the tree when a client reads them: nothing is stored, so nodes of all
 versions agree on the tree. The limits are not enforced, as in ZooKeeper without `enforceQuota`.
 """

@@ -1,6 +1,6 @@
 """Automatic deletion of empty containers, expired TTL nodes and old notifications.
 
-Layer 1, pure. Only the controller reaps, by its own clock, and through commands. ZooKeeper's counterpart is
+Pure. Only the controller reaps, by its own clock, and through commands. ZooKeeper's counterpart is
 `ContainerManager`; for notifications, it is Kafka's `ZkNodeChangeNotificationListener`.
 """
 

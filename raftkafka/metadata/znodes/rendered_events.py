@@ -1,6 +1,6 @@
 """The watch events that an image change causes on rendered nodes.
 
-Layer 1, pure. Computed from the two images and their changes, and only if there are watches. The order is that in which
+Pure. Computed from the two images and their changes, and only if there are watches. The order is that in which
 Kafka's controller would have written the nodes: parents are created before and deleted after their children. Stored
 nodes have events of their own, `Changes.znode_events`.
 """

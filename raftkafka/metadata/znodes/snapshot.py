@@ -1,6 +1,6 @@
 """The tree and its sessions as bytes: a part of a metadata snapshot.
 
-Layer 1, pure. `[[session...], [node...]]`; an access control list that is open to everybody, as almost all are, is
+Pure. `[[session...], [node...]]`; an access control list that is open to everybody, as almost all are, is
 null. Derived state (ephemerals, sizes) is recomputed.
 """
 

@@ -1,6 +1,6 @@
 """A persistent sorted map. An update costs roughly the square root of its size.
 
-Layer 1, pure. Python has no persistent map, and an image of 100,000 nodes cannot copy a dict for every entry. Entries
+Pure. Python has no persistent map, and an image of 100,000 nodes cannot copy a dict for every entry. Entries
 are stored in chunks of at most CHUNK_MAX; a change copies one chunk and the list of chunks. Keys are ordered, so that
 iteration is the same on every node of the cluster and neighbours (the children of a node) are a range.
 """

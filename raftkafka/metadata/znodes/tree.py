@@ -1,6 +1,6 @@
 """The tree and its sessions as one immutable value; part of the image.
 
-Layer 1, pure. Invariants that every tree reachable by `apply` keeps:
+Pure. Invariants that every tree reachable by `apply` keeps:
 - every node but the root has a parent in the tree, and `child_count` of a node is the number of its children;
 - an ephemeral node has no children, its owner is a session of the tree, and `ephemerals` names exactly these;
 - `reapable` names exactly the containers and the nodes with a time to live;

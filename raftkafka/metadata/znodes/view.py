@@ -1,6 +1,6 @@
 """The tree as ZooKeeper clients read it: the stored nodes plus Kafka's rendered ones.
 
-Layer 1, pure. Broker registrations, topics with their partitions and states, and topic configs are rendered from the
+Pure. Broker registrations, topics with their partitions and states, and topic configs are rendered from the
 image and not stored. `apply` stores the rest in the tree (the controller, its epoch, the cluster id, broker configs,
 quotas); see `kafka_znodes`. Rules for a rendered node:
 - its mzxid and times are those of the last entry that changed its content;

@@ -1,6 +1,6 @@
 """Requests and responses as values, one module per API family. Handlers and clients see these, never the wire format.
 
-Layer 0. A request class declares its API once. The native codec, the entry in docs/reference/protocol-apis.md, the order of
+A request class declares its API once. The native codec, the entry in docs/reference/protocol-apis.md, the order of
 pipelined requests, the guard for nodes, the forwarding to the controller, the refusals and the error metric follow from it
 (docs/design/protocols.md). To add an API:
 

@@ -1,6 +1,6 @@
 """Committed offsets: OffsetCommit (key 8), OffsetFetch (9) and OffsetDelete (47).
 
-Layer 0. Topics are identified by name, as in the keys of `__consumer_offsets`.
+Topics are identified by name, as in the keys of `__consumer_offsets`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,5 @@
 """Consumer groups whose partitions the coordinator assigns (KIP-848): ConsumerGroupHeartbeat (key 68) and
 ConsumerGroupDescribe (69).
-
-Layer 0.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""What a request class declares about its API. The listeners, the dispatch, the routes and the client derive from it.
-
-Layer 0.
-"""
+"""What a request class declares about its API. The listeners, the dispatch, the routes and the client derive from it."""
 
 from __future__ import annotations
 

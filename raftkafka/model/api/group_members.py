@@ -1,6 +1,6 @@
 """Group membership: JoinGroup (key 11), SyncGroup (14), Heartbeat (12) and LeaveGroup (13), Kafka's classic protocol.
 
-Layer 0. `metadata` and `assignment` are bytes of the group's own protocol (`protocol_type`), which the coordinator
+`metadata` and `assignment` are bytes of the group's own protocol (`protocol_type`), which the coordinator
 passes on unread; `model.consumer_protocol` has the format that consumers use. A `group_instance_id` makes a static
 member (KIP-345).
 """

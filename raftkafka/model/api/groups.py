@@ -1,7 +1,5 @@
 """Group discovery and administration: FindCoordinator (key 10), ListGroups (16), DescribeGroups (15) and DeleteGroups
 (42).
-
-Layer 0.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The connections on which a node forwards the requests of clients to the controller. Layer 0.
+"""The connections on which a node forwards the requests of clients to the controller.
 
 The responses on a connection keep their order. So a request that may take long has a connection of its own, and does not
 delay the creation of a topic.

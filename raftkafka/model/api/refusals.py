@@ -1,4 +1,4 @@
-"""Builds the refusal of a request, or of one of its rows, from the class of the answer. Layer 0. May pause.
+"""Builds the refusal of a request, or of one of its rows, from the class of the answer. May pause.
 
 One rule holds at each level, for a response as for its rows and theirs. An answer copies the fields that identify what
 was asked: those without a default, and a topic's id. It carries the error if it has an `error_code`. Otherwise it repeats

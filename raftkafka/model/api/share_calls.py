@@ -1,4 +1,4 @@
-"""CallShareMembers (key 10020), in the native protocol only. Layer 0."""
+"""CallShareMembers (key 10020), in the native protocol only."""
 
 from __future__ import annotations
 

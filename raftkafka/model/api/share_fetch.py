@@ -1,6 +1,6 @@
 """The requests of a share group's members to a partition's leader (KIP-932): ShareFetch (key 78) and ShareAcknowledge (79).
 
-Layer 0. Both belong to a *share session* of one member on one broker. `session_epoch` 0 opens it, and only ShareFetch
+Both belong to a *share session* of one member on one broker. `session_epoch` 0 opens it, and only ShareFetch
 without acknowledgements may do that. Each later request has the next epoch, and -1 closes the session. The end of the
 session or of its connection releases the member's records.
 """

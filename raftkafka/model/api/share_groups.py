@@ -1,7 +1,5 @@
 """The requests to the coordinator of a share group (KIP-932): ShareGroupHeartbeat (key 76), ShareGroupDescribe (77), and
 DescribeShareGroupOffsets, AlterShareGroupOffsets and DeleteShareGroupOffsets (90 to 92).
-
-Layer 0.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The state of share-partitions, in the native protocol only: ExchangeShareState (key 10009) and
 DescribeSharePartitions (10010).
 
-Layer 0. A *share-partition* is one share group's view of one partition. The partition's leader keeps it in memory, and
+A *share-partition* is one share group's view of one partition. The partition's leader keeps it in memory, and
 the group's coordinator stores it (docs/design/share-groups.md).
 """
 

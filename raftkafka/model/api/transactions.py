@@ -1,6 +1,6 @@
 """Transactions: AddPartitionsToTxn (key 24), AddOffsetsToTxn (25), EndTxn (26), WriteTxnMarkers (27) and TxnOffsetCommit (28).
 
-Layer 0. The first three go to the coordinator of the transactional id, which FindCoordinator names.
+The first three go to the coordinator of the transactional id, which FindCoordinator names.
 """
 
 from __future__ import annotations

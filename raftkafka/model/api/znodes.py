@@ -1,7 +1,7 @@
 """From a broker to the controller, for its ZooKeeper clients: AlterZkSession (10002), ChangeZnodes (10003),
 TouchZkSessions (10004).
 
-Layer 0. Kafka has no such APIs. The response does not carry the result of a change: the broker learns it when it
+Kafka has no such APIs. The response does not carry the result of a change: the broker learns it when it
 applies the change.
 """
 

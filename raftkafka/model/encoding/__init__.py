@@ -1,1 +1,1 @@
-"""How values become bytes: CBOR with limits, the form of a value class in it, and Kafka's primitive types. Layer 0."""
+"""How values become bytes: CBOR with limits, the form of a value class in it, and Kafka's primitive types."""

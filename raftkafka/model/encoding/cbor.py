@@ -1,6 +1,6 @@
 """CBOR with limits: the only CBOR decoder for untrusted bytes.
 
-Layer 0. cbor2 builds dates, big integers, regular expressions and shared references out of tags; a broker wants none of
+cbor2 builds dates, big integers, regular expressions and shared references out of tags; a broker wants none of
 them. This module checks the size first, rejects tags and indefinite lengths, limits the depth and returns only plain
 types. RFC 8949.
 """

@@ -1,4 +1,4 @@
-"""Reads a large CBOR value item by item, with the limits of `cbor`. Layer 0.
+"""Reads a large CBOR value item by item, with the limits of `cbor`.
 
 Decoding it at once could not pause, and would hold all of it in memory as lists.
 """

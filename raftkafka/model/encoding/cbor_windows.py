@@ -1,6 +1,6 @@
 """Decodes a large CBOR value of unknown shape with marks in between, with the result and the limits of `cbor.decode`.
 
-Layer 0. One call of cbor2 cannot pause, and a megabyte can hold a million arrays. So each call sees only a window of the
+One call of cbor2 cannot pause, and a megabyte can hold a million arrays. So each call sees only a window of the
 input. It decodes a run of items; if the run does not fit, a shorter one; and if one item does not fit, its elements.
 """
 

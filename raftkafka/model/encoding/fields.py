@@ -1,6 +1,6 @@
 """Constraints that field types do not express: ranges of integers, and lengths of byte strings.
 
-Layer 0. A field is annotated with its type if the range of the type fits (`RANGES`, an `int` is a COUNT), else with one
+A field is annotated with its type if the range of the type fits (`RANGES`, an `int` is a COUNT), else with one
 of the types below. A string in the annotation explains the values in docs/reference/protocol-apis.md: `Annotated[Int8, "0 preferred or
 1 unclean"]`.
 """

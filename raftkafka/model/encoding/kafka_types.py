@@ -1,6 +1,6 @@
 """Kafka's primitive types, as its protocol and the records of its internal topics use them.
 
-Layer 0. Numbers are big-endian. A string is an int16 length and UTF-8, bytes are an int32 length and the bytes, an
+Numbers are big-endian. A string is an int16 length and UTF-8, bytes are an int32 length and the bytes, an
 array is an int32 count and its elements; a length of -1 is null (https://kafka.apache.org/protocol#protocol_types).
 Flexible versions have lengths plus one as unsigned varints, 0 for null, and tagged fields at the end of every structure
 (KIP-482). The input is untrusted: malformed bytes raise ProtocolError, and every count is checked against the remaining

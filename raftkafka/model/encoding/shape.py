@@ -1,6 +1,6 @@
 """From the annotations of a value class to its form in CBOR: an array of its fields in their order.
 
-Layer 0. Invariant: what `decode` returns has the declared type and range, everything else is a ProtocolError.
+Invariant: what `decode` returns has the declared type and range, everything else is a ProtocolError.
 Sizes need no check of their own here: a body was bounded in bytes before it was decoded, and an element takes one or more.
 """
 

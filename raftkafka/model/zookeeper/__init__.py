@@ -1,1 +1,1 @@
-"""The values of ZooKeeper's protocol, shared by the tree, the broker and the wire. Layer 0."""
+"""The values of ZooKeeper's protocol, shared by the tree, the broker and the wire."""

@@ -1,4 +1,4 @@
-"""ZooKeeper's permissions and access control lists. Layer 0."""
+"""ZooKeeper's permissions and access control lists."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """ZooKeeper's error codes, by the names and numbers of its `KeeperException.Code` (3.9).
 
-Layer 0. A peer's fault becomes a code in the response; `ZkError` carries it to the code that builds the response.
+A peer's fault becomes a code in the response; `ZkError` carries it to the code that builds the response.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Watch types and watch events, with ZooKeeper's numbers. Layer 0."""
+"""Watch types and watch events, with ZooKeeper's numbers."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Creation modes and lifetimes of znodes, with the numbers of ZooKeeper's `CreateMode` and `EphemeralType`.
 
-Layer 0. The owner field of a Stat says what kind of node it is: 0 for a persistent one, a session for an ephemeral one,
+The owner field of a Stat says what kind of node it is: 0 for a persistent one, a session for an ephemeral one,
 and two ranges that no session id has for containers and for nodes with a time to live.
 """
 

@@ -1,6 +1,6 @@
 """ZooKeeper's write operations and their results.
 
-Layer 0. A version must match the node's, unless it is ANY_VERSION. Data may be None, which ZooKeeper distinguishes from
+A version must match the node's, unless it is ANY_VERSION. Data may be None, which ZooKeeper distinguishes from
 empty. Results are in the order of the operations; a Multi is atomic.
 """
 

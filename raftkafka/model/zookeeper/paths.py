@@ -1,6 +1,6 @@
 """Paths of nodes, by the rules of ZooKeeper's `PathUtils`.
 
-Layer 0. Invariant: a path that `path_problem` accepts is "/" or consists of segments that are not empty, not "." and
+Invariant: a path that `path_problem` accepts is "/" or consists of segments that are not empty, not "." and
 not "..".
 """
 

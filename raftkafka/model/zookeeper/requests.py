@@ -1,6 +1,6 @@
 """ZooKeeper requests other than writes (`ops`), and their responses.
 
-Layer 0. A read with `watch` sets a one-shot watch for the session. Any response may be an ErrorResult.
+A read with `watch` sets a one-shot watch for the session. Any response may be an ErrorResult.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The handshake that opens a new session or resumes an existing one. Layer 0."""
+"""The handshake that opens a new session or resumes an existing one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The metadata of a znode. Layer 0."""
+"""The metadata of a znode."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The server status that four-letter words report. Layer 0."""
+"""The server status that four-letter words report."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Builders of the parts of a node, one module per part; `node.assembly` puts them together. Layer 5."""
+"""Builders of the parts of a node, one module per part; `node.assembly` puts them together."""

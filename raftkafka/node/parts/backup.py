@@ -1,4 +1,4 @@
-"""Builds a node's service for backups and restores on its first use, so that other nodes load none of its code. Layer 5."""
+"""Builds a node's service for backups and restores on its first use, so that other nodes load none of its code."""
 
 from __future__ import annotations
 

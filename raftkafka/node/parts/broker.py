@@ -1,4 +1,4 @@
-"""The parts that serve requests: partitions, their replication, and the coordinators. Layer 5."""
+"""The parts that serve requests: partitions, their replication, and the coordinators."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The controller and the list of its services. Layer 5. Links, the object store and the backup add theirs later."""
+"""The controller and the list of its services. Links, the object store and the backup add theirs later."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The dependencies that all parts of a node share. Layer 5."""
+"""The dependencies that all parts of a node share."""
 
 from __future__ import annotations
 

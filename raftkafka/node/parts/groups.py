@@ -1,4 +1,4 @@
-"""The coordinator of consumer groups. Layer 5."""
+"""The coordinator of consumer groups."""
 
 from __future__ import annotations
 

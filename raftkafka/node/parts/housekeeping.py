@@ -1,4 +1,4 @@
-"""The periodic tasks of a node and their intervals. Layer 5."""
+"""The periodic tasks of a node and their intervals."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Builds the HTTP listener with its routes and access rules. Layer 5."""
+"""Builds the HTTP listener with its routes and access rules."""
 
 from __future__ import annotations
 

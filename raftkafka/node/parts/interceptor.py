@@ -1,4 +1,4 @@
-"""The seam through which a test watches and changes the requests of clients. Layer 5. Production nodes have no interceptor."""
+"""The seam through which a test watches and changes the requests of clients. Production nodes have no interceptor."""
 
 from __future__ import annotations
 

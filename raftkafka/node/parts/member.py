@@ -1,4 +1,4 @@
-"""The parts that make a node a member of its cluster: its log directories, Raft and its registration. Layer 5."""
+"""The parts that make a node a member of its cluster: its log directories, Raft and its registration."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How a node connects to its own inter-broker listener. Layer 5.
+"""How a node connects to its own inter-broker listener.
 
 It dials the address that the listener is bound to, because the advertised name may not lead back to this machine: it
 can be a published port, an address behind NAT, or 127.0.1.1 in /etc/hosts. Invariant: the certificate is verified as

@@ -1,4 +1,4 @@
-"""Raft, the controller on top of it, and the connections to the other nodes. Layer 5."""
+"""Raft, the controller on top of it, and the connections to the other nodes."""
 
 from __future__ import annotations
 

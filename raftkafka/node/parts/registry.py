@@ -1,4 +1,4 @@
-"""Builds the schema registry with its listener, or the way to another registry. Layer 5.
+"""Builds the schema registry with its listener, or the way to another registry.
 
 A node imports this module only if one of the two is set.
 """

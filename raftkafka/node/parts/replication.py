@@ -1,4 +1,4 @@
-"""Builds the parts that keep this node's logs in line with the metadata and with their leaders. Layer 5."""
+"""Builds the parts that keep this node's logs in line with the metadata and with their leaders."""
 
 from __future__ import annotations
 

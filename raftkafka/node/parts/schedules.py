@@ -1,4 +1,4 @@
-"""What delivers the records of schedules. Layer 5."""
+"""What delivers the records of schedules."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Builds TLS, authentication and authorization, if the settings enable them. Layer 5.
+"""Builds TLS, authentication and authorization, if the settings enable them.
 
 Unused features are not imported: loading the certificate library takes longer than the rest of startup.
 """

@@ -1,4 +1,4 @@
-"""What serves share groups at the leaders of their partitions. Layer 5."""
+"""What serves share groups at the leaders of their partitions."""
 
 from __future__ import annotations
 

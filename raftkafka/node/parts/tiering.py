@@ -1,6 +1,6 @@
 """Opens the object store of `object.store.url`, and builds tiered storage on it.
 
-Layer 5. A node imports this module only if it uses a store.
+A node imports this module only if it uses a store.
 """
 
 from __future__ import annotations

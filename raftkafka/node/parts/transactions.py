@@ -1,4 +1,4 @@
-"""The coordinator of transactions. Layer 5."""
+"""The coordinator of transactions."""
 
 from __future__ import annotations
 

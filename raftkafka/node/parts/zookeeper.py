@@ -1,4 +1,4 @@
-"""The ZooKeeper-compatible port. Layer 5."""
+"""The ZooKeeper-compatible port."""
 
 from __future__ import annotations
 

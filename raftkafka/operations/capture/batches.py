@@ -1,6 +1,6 @@
 """Cuts a record batch to a range of offsets, and masks its records.
 
-Layer 5, pure. Offsets, timestamps, the timestamp type and the codec never change. A batch that needs neither is kept byte for byte.
+Pure. Offsets, timestamps, the timestamp type and the codec never change. A batch that needs neither is kept byte for byte.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The description of a capture: everything in the file except the record batches.
 
-Layer 5, pure. The field names are the JSON keys of the file format, so they must not change.
+Pure. The field names are the JSON keys of the file format, so they must not change.
 """
 
 from __future__ import annotations

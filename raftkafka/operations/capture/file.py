@@ -1,6 +1,6 @@
 """The payloads of a capture file: writes the descriptions, and reads and validates a whole file.
 
-Layer 5. Invariant: a file that `read_capture` accepts has legal topic names, every partition once, and intact batches in offset
+Invariant: a file that `read_capture` accepts has legal topic names, every partition once, and intact batches in offset
 order within their slice. Readers ignore JSON keys that they do not know.
 """
 

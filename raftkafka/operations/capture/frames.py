@@ -1,6 +1,6 @@
 """The framing of a capture file: magic, version, then checksummed frames (docs/guides/capture.md has the format).
 
-Layer 5. Invariants: a file appears under its name complete or not at all; each checksum continues the previous one, so a missing,
+Invariants: a file appears under its name complete or not at all; each checksum continues the previous one, so a missing,
 repeated or moved frame is detected; only one frame is in memory at a time.
 """
 

@@ -1,6 +1,6 @@
 """Loads a capture into a running cluster on this machine, for `rk up --load` and for tests.
 
-Layer 5. A producer cannot choose offsets or append times. So the loader stages segment files in the log directories and then creates
+A producer cannot choose offsets or append times. So the loader stages segment files in the log directories and then creates
 the topics, whose logs start from those files (docs/design/tooling.md). Invariants: an existing topic is never touched;
 no topic is created before every node has all its files. So `serve` can be repeated after an interruption, as long as
 the staged files stay.

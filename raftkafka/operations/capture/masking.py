@@ -1,6 +1,6 @@
 """Replaces keys, values and header values with pseudonyms.
 
-Layer 5, pure. Every pseudonym is derived from the input and a secret that is never stored. So equal inputs stay equal within one
+Pure. Every pseudonym is derived from the input and a secret that is never stored. So equal inputs stay equal within one
 capture, and a reader of the file cannot test a guess. docs/guides/capture.md lists what remains visible.
 """
 

@@ -1,6 +1,6 @@
 """Takes a capture: streams the slices of topics from a cluster into a file.
 
-Layer 5. Group offsets are read first, then the end of every slice, then the records. So the slices end at nearly the same time, and
+Group offsets are read first, then the end of every slice, then the records. So the slices end at nearly the same time, and
 a running consumer cannot get ahead of them. Records are masked before they reach the disk.
 """
 

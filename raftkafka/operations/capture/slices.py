@@ -1,6 +1,6 @@
 """Finds the offsets at which the slice of a partition starts and ends, and reads the batches between them.
 
-Layer 5. With `read_committed` a slice ends at or below the last stable offset, so the outcome of every transaction in it is known.
+With `read_committed` a slice ends at or below the last stable offset, so the outcome of every transaction in it is known.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The cluster that is captured: reads it with `adapters.source`, and retries while leaders and coordinators move. Layer 5."""
+"""The cluster that is captured: reads it with `adapters.source`, and retries while leaders and coordinators move."""
 
 from __future__ import annotations
 

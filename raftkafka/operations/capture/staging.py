@@ -1,6 +1,6 @@
 """Writes the slice of one partition as segment files, from which a node starts the log of that partition.
 
-Layer 5. The node builds the indexes, epochs and transaction state when it opens the log, as it does after a crash. Invariants: the
+The node builds the indexes, epochs and transaction state when it opens the log, as it does after a crash. Invariants: the
 log starts and ends at the offsets of the slice; no batch keeps a leader epoch or producer id that the new cluster could also assign.
 """
 

@@ -1,4 +1,4 @@
-"""Reads a file of client properties. Layer 5."""
+"""Reads a file of client properties."""
 
 from __future__ import annotations
 

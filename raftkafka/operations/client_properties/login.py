@@ -1,4 +1,4 @@
-"""Finds a client's mechanism and credentials in its properties, or in the JAAS file that KAFKA_OPTS names. Layer 5."""
+"""Finds a client's mechanism and credentials in its properties, or in the JAAS file that KAFKA_OPTS names."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads a client's properties, and keeps track of the keys that were applied. Layer 5.
+"""Reads a client's properties, and keeps track of the keys that were applied.
 
 Files have Java's syntax, in any encoding that `server.properties` may have. librdkafka's files have no escapes, so a
 backslash in one of their secrets is an ordinary character.

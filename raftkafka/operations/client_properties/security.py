@@ -1,4 +1,4 @@
-"""Converts the security properties of Kafka's clients and of librdkafka to our clients' options. Layer 5.
+"""Converts the security properties of Kafka's clients and of librdkafka to our clients' options.
 
 Invariant: no security key is dropped in silence. It is applied or refused, or there is a warning if it would have no
 effect in Kafka's clients either.

@@ -1,4 +1,4 @@
-"""Reads TLS from a client's properties, which may have Kafka's keys or librdkafka's. Layer 5.
+"""Reads TLS from a client's properties, which may have Kafka's keys or librdkafka's.
 
 The result is a context for this process, or a value without files for the nodes that follow a link.
 """

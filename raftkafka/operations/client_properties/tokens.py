@@ -1,4 +1,4 @@
-"""Gets the tokens of OAUTHBEARER from where a client's properties say. Layer 5.
+"""Gets the tokens of OAUTHBEARER from where a client's properties say.
 
 A token is read from a file, or a client id and its secret are exchanged for one (RFC 6749, section 4.4).
 """

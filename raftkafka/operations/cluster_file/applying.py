@@ -1,4 +1,4 @@
-"""One run of `rk apply`: check everything, then change the cluster, and say what happened. Layer 5.
+"""One run of `rk apply`: check everything, then change the cluster, and say what happened.
 
 Invariant: nothing changes unless the file, the plan and the brokers' validation have no mistake, and every guarded
 change has its option.

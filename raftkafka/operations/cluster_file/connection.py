@@ -1,4 +1,4 @@
-"""Connects only to nodes with current metadata. Layer 5.
+"""Connects only to nodes with current metadata.
 
 A node answers from its own copy of the metadata, even if it is cut off from the controller. An export from such a node
 would be incomplete, and a comparison with it would miss a shorter retention.

@@ -1,4 +1,4 @@
-"""What a cluster file describes, whether it comes from a file or from a cluster. Layer 5, pure.
+"""What a cluster file describes, whether it comes from a file or from a cluster. Pure.
 
 `line` is the place in the file, or 0. Two values that differ only in their lines are equal.
 """

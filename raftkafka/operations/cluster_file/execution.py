@@ -1,4 +1,4 @@
-"""Sends the changes of a plan to the cluster, first for validation and then in earnest. Layer 5."""
+"""Sends the changes of a plan to the cluster, first for validation and then in earnest."""
 
 from __future__ import annotations
 

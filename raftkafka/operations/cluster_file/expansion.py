@@ -1,4 +1,4 @@
-"""Measures a YAML document as if its aliases were written out, before it is built. Layer 5, pure.
+"""Measures a YAML document as if its aliases were written out, before it is built. Pure.
 
 Invariant: a small file with aliases cannot cause more work than the largest file without them.
 """

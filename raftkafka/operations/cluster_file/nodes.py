@@ -1,4 +1,4 @@
-"""Reads YAML as text, lists and mappings with their lines. Layer 5, pure.
+"""Reads YAML as text, lists and mappings with their lines. Pure.
 
 Invariant: no scalar is converted by its looks, so `no`, `1.10` and `null` stay text.
 """

@@ -1,4 +1,4 @@
-"""Reads the passwords that a cluster file refers to, and finds those that must be set. Layer 5. No message contains a password."""
+"""Reads the passwords that a cluster file refers to, and finds those that must be set. No message contains a password."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads a cluster file, and finds every mistake that shows without a cluster. Layer 5, pure."""
+"""Reads a cluster file, and finds every mistake that shows without a cluster. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads the users, ACLs and quotas of a cluster file. Layer 5, pure."""
+"""Reads the users, ACLs and quotas of a cluster file. Pure."""
 
 from __future__ import annotations
 

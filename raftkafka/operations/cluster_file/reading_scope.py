@@ -1,4 +1,4 @@
-"""Reads the scope of a cluster file, and finds the entries outside of it. Layer 5, pure."""
+"""Reads the scope of a cluster file, and finds the entries outside of it. Pure."""
 
 from __future__ import annotations
 

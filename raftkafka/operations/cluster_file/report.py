@@ -1,4 +1,4 @@
-"""Prints the changes of `rk apply`, as text or as one JSON document (docs/reference/cli-json.md). Layer 5."""
+"""Prints the changes of `rk apply`, as text or as one JSON document (docs/reference/cli-json.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The part of a cluster that a cluster file describes. Layer 5, pure.
+"""The part of a cluster that a cluster file describes. Pure.
 
 Invariant: each item has one name, and only that name decides whether a scope holds it. So scopes that share no name
 share no item, and a file deletes exactly the items that it could list.

@@ -1,4 +1,4 @@
-"""Reads from a cluster what a cluster file describes. Layer 5.
+"""Reads from a cluster what a cluster file describes.
 
 Invariant: the result is complete, or there is an error. Metadata hides the topics that a user may not describe, so the
 names come from ListConfigResources, which hides none. Topics and groups are read only within the scope, so a team needs

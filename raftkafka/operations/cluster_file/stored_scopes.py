@@ -1,4 +1,4 @@
-"""The prefixes that cluster files have stored in the cluster, so that no file deletes what another one owns. Layer 5.
+"""The prefixes that cluster files have stored in the cluster, so that no file deletes what another one owns.
 
 Invariant: a run stores its prefixes before its first change, and reads those of others after the cluster's contents. So a
 plan knows the prefix of each item that another run has created.

@@ -1,4 +1,4 @@
-"""Writes a cluster file. Layer 5, pure.
+"""Writes a cluster file. Pure.
 
 Invariant: equal contents give equal text, and every YAML reader takes each name for text.
 """

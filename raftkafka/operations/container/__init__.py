@@ -1,1 +1,1 @@
-"""Layer 5: the entry point of the container image, and the tools that exist only in the image (docs/operations/containers.md)."""
+"""The entry point of the container image, and the tools that exist only in the image (docs/operations/containers.md)."""

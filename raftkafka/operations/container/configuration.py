@@ -1,4 +1,4 @@
-"""Reads what a container is asked to run, from its variables, mounted files and arguments. Layer 5."""
+"""Reads what a container is asked to run, from its variables, mounted files and arguments."""
 
 from __future__ import annotations
 

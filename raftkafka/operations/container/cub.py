@@ -1,4 +1,4 @@
-"""`cub kafka-ready`, with which scripts for Confluent's image wait for brokers. Layer 5."""
+"""`cub kafka-ready`, with which scripts for Confluent's image wait for brokers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk-container [--config FILE] [--override KEY=VALUE]... | COMMAND...`: the entry point of the image. Layer 5.
+"""`rk-container [--config FILE] [--override KEY=VALUE]... | COMMAND...`: the entry point of the image.
 
 It runs one node from the container's variables, or replaces itself with the command.
 """

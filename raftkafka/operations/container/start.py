@@ -1,4 +1,4 @@
-"""Runs the node of a container, creates its users and topics, and prints the line that tells of its start. Layer 5."""
+"""Runs the node of a container, creates its users and topics, and prints the line that tells of its start."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`kafka-storage.sh` in the image, where start scripts format the logs before they start a node. Layer 5.
+"""`kafka-storage.sh` in the image, where start scripts format the logs before they start a node.
 
 `format` does not check the file, because variables may complete it. It keeps the users of `--add-scram` in the home
 directory, and the next start creates them.

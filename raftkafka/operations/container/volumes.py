@@ -1,4 +1,4 @@
-"""Reads a container's mounts, and tells whether its data outlasts it. Layer 5."""
+"""Reads a container's mounts, and tells whether its data outlasts it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Asks the ZooKeeper of a Compose file whether this container is its only broker. Layer 5.
+"""Asks the ZooKeeper of a Compose file whether this container is its only broker.
 
 Containers share nothing else. The first lone broker (see `node.lone_broker`) leaves its name in a znode. The znode is
 persistent, so that a refused container, which is restarted again and again, cannot get in while the first is down.

@@ -1,1 +1,1 @@
-"""The files of a secured cluster on several machines, which `rk deploy` writes. Layer 5."""
+"""The files of a secured cluster on several machines, which `rk deploy` writes."""

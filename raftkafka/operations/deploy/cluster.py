@@ -1,4 +1,4 @@
-"""The description of a deployed cluster, and its file `cluster.json`. Layer 5.
+"""The description of a deployed cluster, and its file `cluster.json`.
 
 Operators edit the file and share it through git. Invariant: it holds no secret that `rk deploy` has made.
 """

@@ -1,4 +1,4 @@
-"""The files that `rk deploy` derives from a cluster's description and its secrets. Layer 5.
+"""The files that `rk deploy` derives from a cluster's description and its secrets.
 
 Invariants: the same sources give the same files; no file names the directory, so it can move; no bundle has a password
 or the authority's key.

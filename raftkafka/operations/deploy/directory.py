@@ -1,4 +1,4 @@
-"""Brings a cluster's directory up to date with a description. Layer 5.
+"""Brings a cluster's directory up to date with a description.
 
 Invariants: a refused run changes no existing cluster; a run that dies can be repeated; `cluster.json` exists only once
 the authority and the secrets do, and before any bundle has them.

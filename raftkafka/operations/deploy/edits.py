@@ -1,4 +1,4 @@
-"""Writes derived files without losing an operator's edits. Layer 5.
+"""Writes derived files without losing an operator's edits.
 
 A file is unedited if it is what the last run here has written, or what the description gave before this run. The second
 holds for files that came through git. Edits of a node's settings move into the description, if it can take them. Any other

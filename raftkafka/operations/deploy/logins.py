@@ -1,4 +1,4 @@
-"""The first logins of a deployed cluster: the administrator, and Prometheus, which may only look. Layer 5.
+"""The first logins of a deployed cluster: the administrator, and Prometheus, which may only look.
 
 A bundle has salted credentials and no passwords. Each node offers them at every start. Invariant: only a cluster without
 users and without other ACLs takes them, so a changed password or a deleted user never comes back.

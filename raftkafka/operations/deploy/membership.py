@@ -1,4 +1,4 @@
-"""How a list of hosts changes the description of a deployed cluster. Layer 5.
+"""How a list of hosts changes the description of a deployed cluster.
 
 Invariants: a host keeps its node id in whatever order the hosts are listed; a node id is never used again after its
 removal; at least three nodes are voters.

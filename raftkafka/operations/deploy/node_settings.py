@@ -1,4 +1,4 @@
-"""The `server.properties` of a deployed node. Layer 5."""
+"""The `server.properties` of a deployed node."""
 
 from __future__ import annotations
 

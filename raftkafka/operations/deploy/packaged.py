@@ -1,4 +1,4 @@
-"""The files that `rk deploy` takes from outside the package's sources. Layer 5.
+"""The files that `rk deploy` takes from outside the package's sources.
 
 A wheel has copies of them beside this module. setup.py runs this file to make these, so it imports nothing of the package.
 """

@@ -1,4 +1,4 @@
-"""The files from which `rk deploy` derives all others: the authority in `certs/`, and `secrets/`. Layer 5.
+"""The files from which `rk deploy` derives all others: the authority in `certs/`, and `secrets/`.
 
 Invariant: they are created only for a new cluster. A running cluster would refuse any others.
 """

@@ -1,4 +1,4 @@
-"""Applies the command line of `rk deploy` to the description of a cluster, in memory. Layer 5."""
+"""Applies the command line of `rk deploy` to the description of a cluster, in memory."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`kafka-acls.sh`, with the options and output of Kafka's AclCommand. Layer 5."""
+"""`kafka-acls.sh`, with the options and output of Kafka's AclCommand."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The admin client as the scripts use it. Layer 5."""
+"""The admin client as the scripts use it."""
 
 from __future__ import annotations
 

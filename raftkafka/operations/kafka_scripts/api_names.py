@@ -1,4 +1,4 @@
-"""The names of Kafka's APIs by their keys, as Kafka 4.4's tools print them. Layer 5, pure."""
+"""The names of Kafka's APIs by their keys, as Kafka 4.4's tools print them. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Command lines of the tools that Kafka parses with argparse4j, a Java port of `argparse`. Layer 5.
+"""Command lines of the tools that Kafka parses with argparse4j, a Java port of `argparse`.
 
 Tools that Kafka parses with jopt-simple use `options` and `entry`.
 """

@@ -1,4 +1,4 @@
-"""`kafka-broker-api-versions.sh`: the versions of Kafka's APIs that each broker serves. Layer 5."""
+"""`kafka-broker-api-versions.sh`: the versions of Kafka's APIs that each broker serves."""
 
 from __future__ import annotations
 

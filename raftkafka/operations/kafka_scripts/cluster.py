@@ -1,4 +1,4 @@
-"""`kafka-cluster.sh`: shows the id and the brokers of a cluster, and unregisters a broker. Layer 5."""
+"""`kafka-cluster.sh`: shows the id and the brokers of a cluster, and unregisters a broker."""
 
 from __future__ import annotations
 

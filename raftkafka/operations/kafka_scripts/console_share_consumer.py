@@ -1,4 +1,4 @@
-"""`kafka-console-share-consumer.sh`: prints the records that a share group delivers, and acknowledges them. Layer 5.
+"""`kafka-console-share-consumer.sh`: prints the records that a share group delivers, and acknowledges them.
 
 Invariant: a record is acknowledged only after it is written to stdout.
 """

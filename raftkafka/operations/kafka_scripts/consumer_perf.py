@@ -1,4 +1,4 @@
-"""`kafka-consumer-perf-test.sh`: how fast a group of one consumer reads. Layer 5. The columns are those of Kafka's ConsumerPerformance.
+"""`kafka-consumer-perf-test.sh`: how fast a group of one consumer reads. The columns are those of Kafka's ConsumerPerformance.
 
 Sizes are those of the values: reading values alone is the consumer's fast path.
 """

@@ -1,4 +1,4 @@
-"""`kafka-delete-records.sh`: delete the records below an offset. Layer 5.
+"""`kafka-delete-records.sh`: delete the records below an offset.
 
 As in Kafka, refused partitions are listed with the others. The exit code is then 1, while Kafka's is 0.
 """

@@ -1,4 +1,4 @@
-"""`kafka-dump-log.sh`: prints segment files in the format of Kafka 4's DumpLogSegments. Layer 5.
+"""`kafka-dump-log.sh`: prints segment files in the format of Kafka 4's DumpLogSegments.
 
 It only reads, and no node needs to run. `rk log dump` and `rk log verify` add JSON output, start offsets and further
 checks.

@@ -1,4 +1,4 @@
-"""Code shared by the scripts: start-up, --help, --version, --zookeeper and one-line errors. Layer 5.
+"""Code shared by the scripts: start-up, --help, --version, --zookeeper and one-line errors.
 
 Exit codes match Kafka's tools: 0 for success, 1 for any failure including wrong usage, 130 after Ctrl-C.
 """

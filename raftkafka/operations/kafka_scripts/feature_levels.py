@@ -1,4 +1,4 @@
-"""The offline feature-level commands of `kafka-storage.sh` and `kafka-features.sh`. Layer 5.
+"""The offline feature-level commands of `kafka-storage.sh` and `kafka-features.sh`.
 
 The levels of `metadata.version` come from `model.features` and are not Kafka release numbers. The other features follow it.
 """

@@ -1,4 +1,4 @@
-"""`kafka-features.sh`: shows and raises the metadata feature level. Layer 5."""
+"""`kafka-features.sh`: shows and raises the metadata feature level."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`kafka-get-offsets.sh`: offsets of partitions, as `topic:partition:offset`. Layer 5.
+"""`kafka-get-offsets.sh`: offsets of partitions, as `topic:partition:offset`.
 
 Also `kafka-run-class.sh kafka.tools.GetOffsetShell`, whose options of Kafka 2.4 are accepted.
 """

@@ -1,4 +1,4 @@
-"""`kafka-groups.sh`: lists the groups of every type and protocol. Layer 5."""
+"""`kafka-groups.sh`: lists the groups of every type and protocol."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tells a quiet topic from brokers that do not answer, for the consumers that end after a timeout. Layer 5."""
+"""Tells a quiet topic from brokers that do not answer, for the consumers that end after a timeout."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Asks a broker, in Kafka's protocol, which APIs and features it serves to Kafka clients (ApiVersions, KIP-35 and KIP-584). Layer 5.
+"""Asks a broker, in Kafka's protocol, which APIs and features it serves to Kafka clients (ApiVersions, KIP-35 and KIP-584).
 
 The clients of this package speak a protocol of their own, so they cannot tell.
 """

@@ -1,4 +1,4 @@
-"""`kafka-leader-election.sh`: preferred and unclean leader elections. Layer 5."""
+"""`kafka-leader-election.sh`: preferred and unclean leader elections."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`kafka-log-dirs.sh`: the contents of brokers' log directories, as JSON. Layer 5."""
+"""`kafka-log-dirs.sh`: the contents of brokers' log directories, as JSON."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`kafka-metadata-quorum.sh`: shows and changes the Raft voters and observers. Layer 5."""
+"""`kafka-metadata-quorum.sh`: shows and changes the Raft voters and observers."""
 
 from __future__ import annotations
 

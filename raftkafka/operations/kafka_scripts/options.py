@@ -1,4 +1,4 @@
-"""Parses options as Kafka's tools do. Layer 5, pure.
+"""Parses options as Kafka's tools do. Pure.
 
 Kafka uses jopt-simple: options have one or two dashes and no abbreviations, and a value follows a space or `=`. The error
 messages match jopt's. Unlike jopt, this parser refuses a value that looks like an option of the same tool.

@@ -1,4 +1,4 @@
-"""`kafka-preferred-replica-election.sh`: moves leadership back to preferred replicas. Layer 5.
+"""`kafka-preferred-replica-election.sh`: moves leadership back to preferred replicas.
 
 Options and output match Kafka 2.4's PreferredReplicaLeaderElectionCommand; later versions have
 `kafka-leader-election.sh`.

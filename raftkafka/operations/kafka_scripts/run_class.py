@@ -1,4 +1,4 @@
-"""`kafka-run-class.sh CLASS ...`: runs the tools that Kafka tutorials invoke by class name. Layer 5."""
+"""`kafka-run-class.sh CLASS ...`: runs the tools that Kafka tutorials invoke by class name."""
 
 from __future__ import annotations
 

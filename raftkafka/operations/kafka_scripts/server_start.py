@@ -1,4 +1,4 @@
-"""`kafka-server-start.sh [-daemon] server.properties [--override property=value]*`: one node, as `rk broker` runs it. Layer 5."""
+"""`kafka-server-start.sh [-daemon] server.properties [--override property=value]*`: one node, as `rk broker` runs it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`kafka-server-stop.sh [--process-role=ROLES] [--node-id=ID]`: stops the brokers on this machine. Layer 5.
+"""`kafka-server-stop.sh [--process-role=ROLES] [--node-id=ID]`: stops the brokers on this machine.
 
 A broker is a process whose interpreter, program and arguments exactly match `kafka-server-start.sh` or `rk broker`.
 Nodes of `rk up` and `rk demo` are skipped, because they exit with the command that started them.

@@ -1,4 +1,4 @@
-"""Converts Kafka client properties, from files or `key=value` arguments, to our clients' arguments. Layer 5.
+"""Converts Kafka client properties, from files or `key=value` arguments, to our clients' arguments.
 
 A key is known if the client's constructor has a matching parameter (`fetch.min.bytes`, `fetch_min_bytes`). Other keys
 cause a warning, as in Kafka. `operations.client_properties.security` handles the TLS and login keys.

@@ -1,4 +1,4 @@
-"""`kafka-storage.sh`, which Kafka tutorials run before a node's first start. Layer 5.
+"""`kafka-storage.sh`, which Kafka tutorials run before a node's first start.
 
 A node creates its own log directories, so `format` checks the settings and writes nothing. As in Kafka, it exits with 1
 for a directory that is in use, unless --ignore-formatted is given.

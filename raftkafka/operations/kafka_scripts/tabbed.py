@@ -1,4 +1,4 @@
-"""The tables of Kafka's newer tools: padded columns, each followed by a tab. Layer 5, pure."""
+"""The tables of Kafka's newer tools: padded columns, each followed by a tab. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Regular expressions for topics, as Kafka's IncludeList reads them. Layer 5, pure."""
+"""Regular expressions for topics, as Kafka's IncludeList reads them. Pure."""
 
 from __future__ import annotations
 

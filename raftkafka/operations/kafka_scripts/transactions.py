@@ -1,4 +1,4 @@
-"""`kafka-transactions.sh`: shows transactions and producers, and aborts transactions. Layer 5."""
+"""`kafka-transactions.sh`: shows transactions and producers, and aborts transactions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`zookeeper-server-start.sh [-daemon] zookeeper.properties`: explains that there is nothing to start. Layer 5."""
+"""`zookeeper-server-start.sh [-daemon] zookeeper.properties`: explains that there is nothing to start."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`zookeeper-server-stop.sh`: there is no ZooKeeper that it could stop. Layer 5."""
+"""`zookeeper-server-stop.sh`: there is no ZooKeeper that it could stop."""
 
 from __future__ import annotations
 

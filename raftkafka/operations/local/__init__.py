@@ -1,1 +1,1 @@
-"""Nodes on this machine: their files, processes and supervisor, for `rk up`, `rk demo` and `testing`. Layer 5."""
+"""Nodes on this machine: their files, processes and supervisor, for `rk up`, `rk demo` and `testing`."""

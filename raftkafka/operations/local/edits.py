@@ -1,4 +1,4 @@
-"""Keeps a user's edits of `node-N.properties` when `rk up` writes the file again. Layer 5.
+"""Keeps a user's edits of `node-N.properties` when `rk up` writes the file again.
 
 A comment in the file has a checksum of each setting that `rk up` wrote. Every other line is the user's. The checksums
 are in the same file so that one atomic write replaces both.

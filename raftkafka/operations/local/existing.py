@@ -1,4 +1,4 @@
-"""Reads the nodes, the voters and the registry's port from the data directory of an earlier `rk up`. Layer 5."""
+"""Reads the nodes, the voters and the registry's port from the data directory of an earlier `rk up`."""
 
 from __future__ import annotations
 

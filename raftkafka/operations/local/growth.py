@@ -1,4 +1,4 @@
-"""Grows a cluster: new nodes become voters and get replicas of the existing partitions. Layer 5."""
+"""Grows a cluster: new nodes become voters and get replicas of the existing partitions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The layout of a local cluster: ports, directories and a `server.properties` per node. Layer 5.
+"""The layout of a local cluster: ports, directories and a `server.properties` per node.
 
 All listeners are on loopback.
 """

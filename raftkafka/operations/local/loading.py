@@ -1,6 +1,6 @@
 """`rk up --load`: loads a capture once, so that the same command can start the cluster again.
 
-Layer 5. Invariant: the note of an unfinished load and the staged files stay until all records and offsets are there, so
+Invariant: the note of an unfinished load and the staged files stay until all records and offsets are there, so
 the next `rk up` can finish a load that was interrupted at any step. A load that is refused would be refused again, so it is
 given up: its error says so, and the next `rk up` starts.
 """

@@ -1,4 +1,4 @@
-"""Keeps `rk up` from founding an empty cluster in a directory that has had one. Layer 5."""
+"""Keeps `rk up` from founding an empty cluster in a directory that has had one."""
 
 from __future__ import annotations
 

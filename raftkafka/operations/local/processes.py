@@ -1,4 +1,4 @@
-"""Nodes as child processes of a command: start, wait until ready, kill, stop. Layer 5.
+"""Nodes as child processes of a command: start, wait until ready, kill, stop.
 
 Processes are signalled by their pid only. No node outlives the command, even if the command is killed (see
 `cli.commands.broker.parent_death`).

@@ -1,4 +1,4 @@
-"""`rk up --secure`: TLS, logins and ACLs for a local cluster, with a super user as the first user. Layer 5.
+"""`rk up --secure`: TLS, logins and ACLs for a local cluster, with a super user as the first user.
 
 A secured directory stays secured. Its certificates are renewed shortly before they expire.
 """

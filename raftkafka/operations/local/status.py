@@ -1,4 +1,4 @@
-"""The line at the bottom of the terminal while `rk up` runs: nodes, controller, topics, clients. Layer 5."""
+"""The line at the bottom of the terminal while `rk up` runs: nodes, controller, topics, clients."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Restarts nodes of `rk up` when they exit, after a delay that grows with each exit. Layer 5."""
+"""Restarts nodes of `rk up` when they exit, after a delay that grows with each exit."""
 
 from __future__ import annotations
 

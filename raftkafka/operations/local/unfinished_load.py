@@ -1,4 +1,4 @@
-"""The note that `rk up --load` keeps in the cluster's directory until its capture is completely loaded. Layer 5."""
+"""The note that `rk up --load` keeps in the cluster's directory until its capture is completely loaded."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Layer 5: tools for the directories of stopped nodes: restoring a cluster, and adopting the logs of Apache Kafka."""
+"""Tools for the directories of stopped nodes: restoring a cluster, and adopting the logs of Apache Kafka."""

@@ -1,6 +1,6 @@
 """Writes the batches of a Kafka log to a new log, syncs it and reads it back.
 
-Layer 5, for a stopped node. The log is written like a follower's, so a node opens it like any other. Invariant: the log
+For a stopped node. The log is written like a follower's, so a node opens it like any other. Invariant: the log
 covers the whole offset range; if no batch remains at its end, an empty batch marks the end offset.
 """
 

@@ -1,6 +1,6 @@
 """Adopts Kafka's segments as the log of an empty partition, with the same records at the same offsets.
 
-Layer 5, for a stopped node. Fields that refer to the old cluster are reset. The leader epoch becomes 0, which is older
+For a stopped node. Fields that refer to the old cluster are reset. The leader epoch becomes 0, which is older
 than any epoch here. The producer id is removed, because this cluster will assign it to another producer, whose records
 would look like duplicates. Transactions keep their records and markers under new producer ids (`kafka_transactions`),
 so the new log has its own producer snapshots and abort indexes, and an open transaction can still end. Deleted records

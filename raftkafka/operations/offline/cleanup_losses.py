@@ -1,6 +1,6 @@
 """Finds the cleanup settings of a topic here that would delete records of a Kafka log after its adoption.
 
-Layer 5, reads only. A partition directory does not contain its topic's configs, so the policy in Kafka is inferred from
+Reads only. A partition directory does not contain its topic's configs, so the policy in Kafka is inferred from
 what its cleaner has done. A compacted topic with only an active segment looks like any other topic with keys.
 """
 

@@ -1,4 +1,4 @@
-"""Tells whether another replica has taken the place of a stopped node's log. Layer 5.
+"""Tells whether another replica has taken the place of a stopped node's log.
 
 The node's files date from its stop, so only the running cluster knows of a later unclean election. Invariant: if such an
 election was possible and the cluster does not answer, the log counts as replaced.

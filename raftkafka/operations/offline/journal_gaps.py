@@ -1,6 +1,6 @@
 """Finds the segments that lack bytes which the write journal of their log directory has.
 
-Layer 5. It writes and locks nothing, so the node may run. A running node changes its journal and its segments between
+It writes and locks nothing, so the node may run. A running node changes its journal and its segments between
 two reads, so a finding counts only if a second comparison repeats it.
 """
 

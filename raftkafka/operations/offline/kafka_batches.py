@@ -1,6 +1,6 @@
 """The batches of a Kafka log in order, each checked.
 
-Layer 5, reads only.
+Reads only.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Translates the records of Kafka's coordinators for the adopting cluster.
 
-Layer 5, reads only. Invariant: a transaction stays open only if this cluster's coordinators will know it, so none stays
+Reads only. Invariant: a transaction stays open only if this cluster's coordinators will know it, so none stays
 open forever. No member of a consumer, share or Streams group is adopted: its partitions are named by Kafka's topic ids.
 """
 

@@ -1,6 +1,6 @@
 """Reads a partition directory of a stopped Kafka broker: its segments and the files that describe them.
 
-Layer 5, reads only. Compaction leaves gaps between offsets, so a gap alone does not prove that a segment is lost.
+Reads only. Compaction leaves gaps between offsets, so a gap alone does not prove that a segment is lost.
 Invariant: if Kafka's indexes, snapshots, epochs or checkpoints refer to data that the segments lack, the directory is
 refused, never partly adopted.
 """

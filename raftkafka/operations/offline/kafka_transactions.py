@@ -1,6 +1,6 @@
 """Finds the outcomes of the transactions in a Kafka log, and translates them for the adopting cluster.
 
-Layer 5, reads only. This cluster assigns the same producer ids to other producers, and its coordinators have their own
+Reads only. This cluster assigns the same producer ids to other producers, and its coordinators have their own
 epochs. Kafka's producer ids therefore move to a separate range, and its markers get coordinator epoch 0. Invariant: a
 Kafka producer gets the same new id in every log, so that `__transaction_state` determines which transactions are open
 in the other logs.

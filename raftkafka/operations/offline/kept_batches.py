@@ -1,6 +1,6 @@
 """Selects the batches of a Kafka log to adopt.
 
-Layer 5, reads only. Invariant: every record that Kafka's consumers see at either isolation level is kept; deleted
+Reads only. Invariant: every record that Kafka's consumers see at either isolation level is kept; deleted
 records are not.
 """
 

@@ -1,4 +1,4 @@
-"""Takes the batches that a damaged log has lost from other copies of that log. Layer 5.
+"""Takes the batches that a damaged log has lost from other copies of that log.
 
 Invariant (I3): a batch is taken only if the damaged log is known to have had it. A copy may end in records that were
 never committed, and a copy of a compacted log may have records whose tombstone or marker is gone.

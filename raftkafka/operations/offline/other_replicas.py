@@ -1,6 +1,6 @@
 """Checks, from a stopped node, whether other replicas of a partition are running.
 
-Layer 5. A running replica leads the partition, and may take records for the offsets that the stopped node imports.
+A running replica leads the partition, and may take records for the offsets that the stopped node imports.
 """
 
 from __future__ import annotations

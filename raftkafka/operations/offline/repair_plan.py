@@ -1,4 +1,4 @@
-"""Decides how the segments of a damaged log become valid again. Layer 5, pure.
+"""Decides how the segments of a damaged log become valid again. Pure.
 
 Every batch with a valid checksum stays at its offset, and empty batches take the offsets of the others, so no offset is
 reused. Invariant: no aborted record becomes visible. Lost bytes may have held a marker, so a transaction that is open

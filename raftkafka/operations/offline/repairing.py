@@ -1,6 +1,6 @@
 """Repairs the logs of a stopped node that no other replica can replace, and tells what that loses.
 
-Layer 5. Invariants: a log is left alone while another replica is eligible (`elections`), because its gaps would later pass
+Invariants: a log is left alone while another replica is eligible (`elections`), because its gaps would later pass
 for the truth. A segment is copied before it is replaced. An interrupted repair can be repeated.
 """
 

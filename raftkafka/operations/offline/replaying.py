@@ -1,6 +1,6 @@
 """Does for a stopped node what its start would do first: writes the journal's bytes into the segments, and removes it.
 
-Layer 5. Invariants: the journal is removed only after its bytes are synced in their segments, and after any loss is
+Invariants: the journal is removed only after its bytes are synced in their segments, and after any loss is
 recorded. A replay that was interrupted can be repeated, also by the node. A folder is marked as replayed only if no journal
 can have records that it lacks.
 """

@@ -1,7 +1,7 @@
 """Builds a new cluster from copies of the nodes' directories. One copy supplies the metadata, the others only their
 logs.
 
-Layer 5, for stopped nodes. The copies were taken at different times, so as voters they would lack votes and entries
+For stopped nodes. The copies were taken at different times, so as voters they would lack votes and entries
 that others rely on. That allows two leaders in one term and different entries at one index (docs/design/recovery.md).
 Invariants: no vote or acknowledgement from the old cluster counts (the first node gets a new directory id and is the
 only voter; the others lose their Raft files). The new cluster has a new id, so it admits no old node and no older copy.

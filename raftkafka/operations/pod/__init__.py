@@ -1,1 +1,1 @@
-"""What the pods of the Helm chart run, through `rk pod`. Layer 5."""
+"""What the pods of the Helm chart run, through `rk pod`."""

@@ -1,6 +1,6 @@
 """Chooses `controller.quorum.voters` for a pod with an empty volume.
 
-Layer 5. Empty nodes that list themselves as a majority form a new cluster. That is right at the installation, and wrong
+Empty nodes that list themselves as a majority form a new cluster. That is right at the installation, and wrong
 when one pod grows to three. A pod therefore takes the voters of the pods that already run. Invariants: in a release with
 several replicas, no pod lists only itself; and a cluster forms without pod 0 only if pod 0 cannot have one of its own.
 """

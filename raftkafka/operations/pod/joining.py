@@ -1,6 +1,6 @@
 """What a started pod asks of its cluster: the users of the Secret, and the vote that its ordinal calls for.
 
-Layer 5. Every pod does this for itself, so it needs no hook and works however the manifests were applied.
+Every pod does this for itself, so it needs no hook and works however the manifests were applied.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Calls the Kubernetes API, with the pod's service account. Layer 5."""
+"""Calls the Kubernetes API, with the pod's service account."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What precedes the stop of a pod: its turn in a rollout, or the removal of its node after a scale-down. Layer 5."""
+"""What precedes the stop of a pod: its turn in a rollout, or the removal of its node after a scale-down."""
 
 from __future__ import annotations
 

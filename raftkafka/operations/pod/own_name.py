@@ -1,6 +1,6 @@
 """Keeps a new pod's node out of the cluster until the pod's name leads to it.
 
-Layer 5. A new pod reaches the others at once, so it would join the ISRs and could lead partitions while name servers
+A new pod reaches the others at once, so it would join the ISRs and could lead partitions while name servers
 still give its previous address to clients and followers.
 """
 

@@ -1,4 +1,4 @@
-"""Asks other pods directly, with the cluster secret, before or without a node of our own. Layer 5."""
+"""Asks other pods directly, with the cluster secret, before or without a node of our own."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A release of the chart as its pods see it: the mounted ConfigMap, and the files that a pod derives from it. Layer 5."""
+"""A release of the chart as its pods see it: the mounted ConfigMap, and the files that a pod derives from it."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Frees a rollout that is stuck behind pods that do not run.
 
-Layer 5. Kubernetes waits for a new pod to be ready, and that pod waits for a majority. If the other pods cannot run with
+Kubernetes waits for a new pod to be ready, and that pod waits for a majority. If the other pods cannot run with
 their old template, as with a mistyped image, nothing would ever replace them.
 """
 

@@ -1,6 +1,6 @@
 """Decides when a pod that a rollout has deleted may stop its node.
 
-Layer 5. Kubernetes replaces pods from the highest ordinal down, without looking at the lower ones. Invariant: while the
+Kubernetes replaces pods from the highest ordinal down, without looking at the lower ones. Invariant: while the
 cluster has a controller, a rollout stops no node whose verdict (`Assessment.verdict`) is to wait.
 """
 

@@ -1,4 +1,4 @@
-"""Completes the settings of a pod's node, runs the node, and follows the Secrets while it runs. Layer 5."""
+"""Completes the settings of a pod's node, runs the node, and follows the Secrets while it runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The release's StatefulSet and its pods, as the Kubernetes API shows them. Layer 5."""
+"""The release's StatefulSet and its pods, as the Kubernetes API shows them."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Helm's hook before an upgrade or a rollback.
 
-Layer 5. Invariants: a cluster that needs a migration is never rolled; no node is removed for a StatefulSet that Kubernetes
+Invariants: a cluster that needs a migration is never rolled; no node is removed for a StatefulSet that Kubernetes
 has refused in a dry run.
 """
 

@@ -1,6 +1,6 @@
 """Converts the settings files of ZooKeeper-based Kafka brokers into those of one raftkafka cluster.
 
-Layer 5, pure. Node addresses and trust in the network are never guessed: they come from `Known`, or the user is asked.
+Pure. Node addresses and trust in the network are never guessed: they come from `Known`, or the user is asked.
 Invariant: no cluster-wide change is made until every question is answered.
 """
 

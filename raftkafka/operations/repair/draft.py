@@ -1,6 +1,6 @@
 """A settings file that is being changed, key by key.
 
-Layer 5, pure. Invariant: unchanged lines are preserved byte for byte, with their comments, line ends and encoding.
+Pure. Invariant: unchanged lines are preserved byte for byte, with their comments, line ends and encoding.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The nodes that a cluster's files describe: ids, listeners, addresses.
 
-Layer 5, pure. A file that cannot be interpreted yields no node, and its errors remain.
+Pure. A file that cannot be interpreted yields no node, and its errors remain.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Hosts, ports and directories for the nodes of a cluster, so that several of them can run on one machine.
 
-Layer 5, pure. A configured value is kept unless another node on the same machine uses it.
+Pure. A configured value is kept unless another node on the same machine uses it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Enables encryption and client authentication on listeners that other hosts can reach. Layer 5, pure."""
+"""Enables encryption and client authentication on listeners that other hosts can reach. Pure."""
 
 from __future__ import annotations
 

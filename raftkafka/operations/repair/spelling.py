@@ -1,6 +1,6 @@
 """Corrects typos in one file: misspelt keys, and stray characters pasted with a value.
 
-Layer 5, pure. Only unambiguous mistakes are corrected; the rest remain errors.
+Pure. Only unambiguous mistakes are corrected; the rest remain errors.
 """
 
 from __future__ import annotations

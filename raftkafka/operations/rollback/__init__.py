@@ -1,1 +1,1 @@
-"""The way back to Kafka after a move, around a run of MirrorMaker 2. Layer 5."""
+"""The way back to Kafka after a move, around a run of MirrorMaker 2."""

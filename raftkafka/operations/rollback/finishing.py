@@ -1,4 +1,4 @@
-"""Waits until MirrorMaker 2 has copied everything, and makes Kafka ready for the applications. Layer 5.
+"""Waits until MirrorMaker 2 has copied everything, and makes Kafka ready for the applications.
 
 Invariant: a group is moved to the end of a partition in Kafka only if it has read all committed records of that partition
 here, and only before the rollback is finished. Afterwards the end includes records that the group has not seen. So

@@ -1,4 +1,4 @@
-"""The Kafka cluster to which the applications return: the few reads and changes that a rollback needs. Layer 5.
+"""The Kafka cluster to which the applications return: the few reads and changes that a rollback needs.
 
 Invariant: every change can be repeated, because each request is retried while leaders and coordinators move.
 """

@@ -1,4 +1,4 @@
-"""MirrorMaker 2's settings file for a rollback, and the records in which it keeps its state. Layer 5.
+"""MirrorMaker 2's settings file for a rollback, and the records in which it keeps its state.
 
 The file also holds what the rollback must remember, under keys that MirrorMaker ignores. It has the passwords of both
 clusters, so only its owner may read it.

@@ -1,4 +1,4 @@
-"""Prepares Kafka and MirrorMaker 2 to copy the records that were written after a promotion. Layer 5.
+"""Prepares Kafka and MirrorMaker 2 to copy the records that were written after a promotion.
 
 Invariants: MirrorMaker starts at the promotion's offsets, so no old record reaches Kafka twice. Kafka's limits are in the
 file before they are lifted. A repeated run moves no offset that MirrorMaker has stored.

@@ -1,1 +1,1 @@
-"""Layer 5: how `rk`, Kafka's scripts and the operations run in a terminal or a pipe: streams, output, signals and exit codes."""
+"""How `rk`, Kafka's scripts and the operations run in a terminal or a pipe: streams, output, signals and exit codes."""

@@ -1,4 +1,4 @@
-"""Standard streams, exit codes and one-line errors, shared by all commands and scripts. Layer 5."""
+"""Standard streams, exit codes and one-line errors, shared by all commands and scripts."""
 
 from __future__ import annotations
 

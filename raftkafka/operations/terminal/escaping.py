@@ -1,4 +1,4 @@
-"""Keeps control characters away from terminals. Layer 5.
+"""Keeps control characters away from terminals.
 
 If stdout or stderr is a terminal, it is replaced by a stream that escapes whatever any command writes, as text or as
 bytes. Pipes and files are left alone. Our own colors and cursor movements go through `unguarded`.

@@ -1,4 +1,4 @@
-"""JSON that people can read and search in every language. Layer 5, pure."""
+"""JSON that people can read and search in every language. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A status line that is updated in place. It is shown only on a terminal. Layer 5."""
+"""A status line that is updated in place. It is shown only on a terminal."""
 
 from __future__ import annotations
 

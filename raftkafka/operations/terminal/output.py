@@ -1,4 +1,4 @@
-"""The output of `rk`: tables for people, JSON for programs, one line for errors. Layer 5.
+"""The output of `rk`: tables for people, JSON for programs, one line for errors.
 
 Only results go to stdout. The JSON formats are documented in docs/reference/cli-json.md and change only by additions.
 """

@@ -1,4 +1,4 @@
-"""Progress output: a live bar on a terminal, plain lines elsewhere. Layer 5."""
+"""Progress output: a live bar on a terminal, plain lines elsewhere."""
 
 from __future__ import annotations
 

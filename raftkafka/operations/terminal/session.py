@@ -1,4 +1,4 @@
-"""Running a command's coroutine, on uvloop as the broker does. Layer 5."""
+"""Running a command's coroutine, on uvloop as the broker does."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A table that fits the terminal, with a bold header and problems in red. Layer 5."""
+"""A table that fits the terminal, with a bold header and problems in red."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Layer 5: the files, arguments and dumps that both `rk` and Kafka's scripts read or write, mostly in Kafka's formats."""
+"""The files, arguments and dumps that both `rk` and Kafka's scripts read or write, mostly in Kafka's formats."""

@@ -1,4 +1,4 @@
-"""Reads JSON input files of commands and scripts, including Windows encodings. Layer 5."""
+"""Reads JSON input files of commands and scripts, including Windows encodings."""
 
 from __future__ import annotations
 

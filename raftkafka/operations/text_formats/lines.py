@@ -1,4 +1,4 @@
-"""Reads lines from a file or descriptor, in groups sized for record batches. Layer 5.
+"""Reads lines from a file or descriptor, in groups sized for record batches.
 
 A daemon thread reads descriptors: stdin may be a terminal, a pipe or a file, and no event loop can wait for all three.
 It reads only a few chunks ahead, so a fast source cannot fill memory. Regular files never block indefinitely and are

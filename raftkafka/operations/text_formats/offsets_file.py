@@ -1,4 +1,4 @@
-"""Reads group offsets from CSV, as written by `--export` or saved by a spreadsheet. Layer 5.
+"""Reads group offsets from CSV, as written by `--export` or saved by a spreadsheet.
 
 Kafka's format is `topic,partition,offset` without a header. Headers, other separators and byte-order marks are detected
 automatically. Invariant: an ambiguous number is refused, never guessed.

@@ -1,4 +1,4 @@
-"""Reads and writes the JSON files of kafka-reassign-partitions and related tools. Layer 5, pure.
+"""Reads and writes the JSON files of kafka-reassign-partitions and related tools. Pure.
 
 {"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,3],"log_dirs":["any","any"]}]}. A directory other
 than "any" is refused: raftkafka chooses each replica's directory itself.

@@ -1,4 +1,4 @@
-"""Parses partitions, times and durations for `rk` and the scripts, in the formats of `kafka-consumer-groups`. Layer 5, pure."""
+"""Parses partitions, times and durations for `rk` and the scripts, in the formats of `kafka-consumer-groups`. Pure."""
 
 from __future__ import annotations
 

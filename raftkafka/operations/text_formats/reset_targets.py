@@ -1,4 +1,4 @@
-"""Finds the target and the partitions of an offset reset, for `rk group` and `kafka-consumer-groups.sh`. Layer 5."""
+"""Finds the target and the partitions of an offset reset, for `rk group` and `kafka-consumer-groups.sh`."""
 
 from __future__ import annotations
 

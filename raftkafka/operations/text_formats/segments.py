@@ -1,4 +1,4 @@
-"""Finds, reads, dumps and verifies segment files for `rk log` and `kafka-dump-log.sh`. Layer 5.
+"""Finds, reads, dumps and verifies segment files for `rk log` and `kafka-dump-log.sh`.
 
 The checks are in `storage.segment.inspection`.
 """

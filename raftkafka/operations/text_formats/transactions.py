@@ -1,4 +1,4 @@
-"""Decodes the transaction data in a partition's files, in the format of Kafka's DumpLogSegments. Layer 5, pure.
+"""Decodes the transaction data in a partition's files, in the format of Kafka's DumpLogSegments. Pure.
 
 It covers markers, `.txnindex` files, producer snapshots and `__transaction_state` records, including fields that this
 broker does not use.

@@ -1,1 +1,1 @@
-"""Layer 5, pure: the environment variables of the Apache, Confluent and Bitnami images of Kafka, as settings of a node."""
+"""The environment variables of the Apache, Confluent and Bitnami images of Kafka, as settings of a node. Pure."""

@@ -1,4 +1,4 @@
-"""The users, certificates and JAAS file of Bitnami's image, as settings. Layer 5, pure.
+"""The users, certificates and JAAS file of Bitnami's image, as settings. Pure.
 
 Unlike that image, a node has no default user, because its password is public.
 """

@@ -1,6 +1,6 @@
 """Completes the settings of a node in a container, as the start scripts of Kafka's images and Kafka's own defaults would.
 
-Layer 5, pure. Malformed values pass through unchanged, and `settings.files.reading` reports them.
+Pure. Malformed values pass through unchanged, and `settings.files.reading` reports them.
 """
 
 from __future__ import annotations

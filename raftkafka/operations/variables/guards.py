@@ -1,4 +1,4 @@
-"""Stops the start of a container whose variables ask for a protection that a node would not give. Layer 5, pure.
+"""Stops the start of a container whose variables ask for a protection that a node would not give. Pure.
 
 `reading` refuses the security settings that it knows. These checks cover what it never sees or only warns about.
 """

@@ -1,4 +1,4 @@
-"""Translates variables into settings, for the image's entry point and for `KafkaContainer`. Layer 5, pure.
+"""Translates variables into settings, for the image's entry point and for `KafkaContainer`. Pure.
 
 Invariant: a variable that is named like a security setting stays among the settings even if it is unknown, so that the
 node refuses it.

@@ -1,4 +1,4 @@
-"""The interface of a schema format. A format's module and libraries load on first use. Layer 4."""
+"""The interface of a schema format. A format's module and libraries load on first use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Avro schemas. Apache Avro's library validates them and decides their compatibility. Layer 4."""
+"""Avro schemas. Apache Avro's library validates them and decides their compatibility."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Avro's logical types as readable JSON, and back. Layer 4."""
+"""Avro's logical types as readable JSON, and back."""
 
 from __future__ import annotations
 

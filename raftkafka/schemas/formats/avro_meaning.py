@@ -1,4 +1,4 @@
-"""Reduces an Avro schema to what all its spellings share, above all the one that Java's Avro prints. Layer 4.
+"""Reduces an Avro schema to what all its spellings share, above all the one that Java's Avro prints.
 
 Java drops the attributes that Avro defines for other types, such as the name of an array, and keeps all custom ones.
 """

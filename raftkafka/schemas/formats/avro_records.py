@@ -1,4 +1,4 @@
-"""Avro records as JSON, and back. Layer 4.
+"""Avro records as JSON, and back.
 
 Apache Avro's library reads and writes the values. The walk through the schema is here and in `avro_writer`, because the
 library's own ignores the size of the result, fails for a date out of range, and rounds decimals without notice.

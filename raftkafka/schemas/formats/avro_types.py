@@ -1,4 +1,4 @@
-"""Resolves the names in Avro schemas, and writes schemas in the layout of Java's Avro, which Confluent stores. Layer 4.
+"""Resolves the names in Avro schemas, and writes schemas in the layout of Java's Avro, which Confluent stores.
 
 Avro's Parsing Canonical Form does not serve here: it drops defaults, docs and logical types.
 A resolved type is a list (a union), a string (the full name of a named type) or a dict (any other type).

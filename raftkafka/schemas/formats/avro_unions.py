@@ -1,4 +1,4 @@
-"""Names the branch of a union in decoded JSON, where the encoder would otherwise take another. Layer 4.
+"""Names the branch of a union in decoded JSON, where the encoder would otherwise take another.
 
 Invariant: `avro_writer` encodes the shown value as the branch that it came from, or refuses it.
 """

@@ -1,4 +1,4 @@
-"""Finds the Avro fields whose numbers a reader would take in another unit than their writer. Layer 4.
+"""Finds the Avro fields whose numbers a reader would take in another unit than their writer.
 
 Avro resolves only the underlying types, so a decimal with another scale, or a time in another unit, is read without an
 error and with a wrong value.

@@ -1,4 +1,4 @@
-"""Encodes JSON values as Avro. Layer 4.
+"""Encodes JSON values as Avro.
 
 A value for a union becomes the first branch that accepts it without rounding, unless the value names its branch:
 

@@ -1,4 +1,4 @@
-"""Compares the constraints of two JSON Schemas that contain no subschema, such as bounds and enums. Layer 4."""
+"""Compares the constraints of two JSON Schemas that contain no subschema, such as bounds and enums."""
 
 from __future__ import annotations
 

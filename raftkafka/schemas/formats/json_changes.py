@@ -1,4 +1,4 @@
-"""Decides whether a reader's JSON Schema accepts the documents of a writer's. Layer 4.
+"""Decides whether a reader's JSON Schema accepts the documents of a writer's.
 
 The rules are Confluent's: they compare keyword by keyword, and a property may become required if it has a default.
 Further rules refuse the changes that Confluent's let pass although they break a reader.

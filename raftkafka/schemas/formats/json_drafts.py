@@ -1,4 +1,4 @@
-"""The drafts of JSON Schema: which keywords they have, where subschemas are, and how values are validated. Layer 4.
+"""The drafts of JSON Schema: which keywords they have, where subschemas are, and how values are validated.
 
 The validators are those of `jsonschema`, with exact numbers and more syntax in patterns. They also take a keyword in
 the spelling of another draft, because Confluent's registry has long read every newer draft as draft 7.

@@ -1,4 +1,4 @@
-"""Turns a JSON Schema of any draft into the nodes of `json_nodes`. Layer 4."""
+"""Turns a JSON Schema of any draft into the nodes of `json_nodes`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks the keywords of one JSON Schema or subschema, without those of its own subschemas. Layer 4.
+"""Checks the keywords of one JSON Schema or subschema, without those of its own subschemas.
 
 A schema is usable if the keywords that constrain values are well formed. A new schema must also meet its metaschema,
 except in the keywords that Confluent's registry does not read.

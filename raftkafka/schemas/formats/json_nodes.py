@@ -1,4 +1,4 @@
-"""A JSON Schema as a graph in which each node states one kind of constraint. `json_graph` builds it. Layer 4.
+"""A JSON Schema as a graph in which each node states one kind of constraint. `json_graph` builds it.
 
 A schema with several kinds, such as `type` and `enum`, is an "allOf" node. A list of types is an "anyOf" node.
 """

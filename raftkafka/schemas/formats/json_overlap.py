@@ -1,4 +1,4 @@
-"""Proves that no value meets two JSON Schemas. A "oneOf" refuses a value that meets two of its operands. Layer 4."""
+"""Proves that no value meets two JSON Schemas. A "oneOf" refuses a value that meets two of its operands."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The regular expressions of JSON Schemas, which their authors write for Java or JavaScript. Layer 4."""
+"""The regular expressions of JSON Schemas, which their authors write for Java or JavaScript."""
 
 from __future__ import annotations
 

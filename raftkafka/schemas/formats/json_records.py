@@ -1,4 +1,4 @@
-"""Validates a record's JSON against its JSON Schema, in decimal arithmetic. Layer 4."""
+"""Validates a record's JSON against its JSON Schema, in decimal arithmetic."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""JSON Schema. `referencing` resolves its `$ref`s, without network access. Layer 4.
+"""JSON Schema. `referencing` resolves its `$ref`s, without network access.
 
 Only what a value can reach must be well formed. Annotations and unused definitions may be anything.
 """

@@ -1,4 +1,4 @@
-"""Reads and prints the JSON of schemas and their values with exact numbers. Layer 4.
+"""Reads and prints the JSON of schemas and their values with exact numbers.
 
 Invariant: no operation costs more for a larger exponent.
 """

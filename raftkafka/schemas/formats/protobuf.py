@@ -1,4 +1,4 @@
-"""Protobuf schemas, as .proto text or as a base64 FileDescriptorProto. protoc compiles the text. Layer 4.
+"""Protobuf schemas, as .proto text or as a base64 FileDescriptorProto. protoc compiles the text.
 
 Invariant: in the stored text and in the served descriptor, each message has the index that it had for the sender.
 `protobuf_indexes` tells how senders count.

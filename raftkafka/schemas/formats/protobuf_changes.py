@@ -1,4 +1,4 @@
-"""Decides whether a reader's Protobuf schema can read the messages of a writer's, by Confluent's rules. Layer 4.
+"""Decides whether a reader's Protobuf schema can read the messages of a writer's, by Confluent's rules.
 
 Fields match by number and messages by name. Names of fields, enums and services do not reach the wire, so they may change.
 """

@@ -1,4 +1,4 @@
-"""Turns the sources of a Protobuf schema and of its imports into descriptors. Layer 4."""
+"""Turns the sources of a Protobuf schema and of its imports into descriptors."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The indexes by which a Protobuf record names its message. Layer 4.
+"""The indexes by which a Protobuf record names its message.
 
 Clients count in two ways. Java counts the `message` blocks of a text. Python and .NET count the messages of a descriptor,
 where protoc also puts one for each map and each group, at the place of its field. These are the implicit messages.

@@ -1,4 +1,4 @@
-"""Shows a Protobuf message as JSON, from which `protobuf_values` builds the same message or none. Layer 4.
+"""Shows a Protobuf message as JSON, from which `protobuf_values` builds the same message or none.
 
 The JSON follows Protobuf's mapping, but has the field names of the .proto, default values, and 64-bit integers as numbers.
 """

@@ -1,4 +1,4 @@
-"""What a Protobuf schema says, apart from its spelling. Layer 4.
+"""What a Protobuf schema says, apart from its spelling.
 
 Java prints a text again before it looks it up, and changes what no reader can see: it puts oneofs after the other fields,
 regroups imports and extensions, and writes a map with or without a block for its entry. The order of the other fields

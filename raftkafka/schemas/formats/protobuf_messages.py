@@ -1,4 +1,4 @@
-"""What the sandbox runs to list the messages of a Protobuf schema. Layer 4."""
+"""What the sandbox runs to list the messages of a Protobuf schema."""
 
 from __future__ import annotations
 

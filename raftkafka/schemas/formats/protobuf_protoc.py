@@ -1,4 +1,4 @@
-"""Runs protoc on one text. Layer 4."""
+"""Runs protoc on one text."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Protobuf records as JSON, and back. A record begins with the path of indexes that selects its message. Layer 4."""
+"""Protobuf records as JSON, and back. A record begins with the path of indexes that selects its message."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rewrites a text that Confluent's registry accepts into one that protoc accepts. Layer 4.
+"""Rewrites a text that Confluent's registry accepts into one that protoc accepts.
 
 Invariant: the rewritten schema reads every record as the original does. Field numbers, types and the order of the
 messages stay. Names get stand-ins, and options and reserved ranges are set aside.

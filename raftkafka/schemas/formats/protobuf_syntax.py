@@ -1,4 +1,4 @@
-"""Splits .proto text into statements, with the tolerance of the parser in Confluent's registry. Layer 4.
+"""Splits .proto text into statements, with the tolerance of the parser in Confluent's registry.
 
 That parser, Square's Wire, takes names such as `db-main` and options that no file defines.
 """

@@ -1,4 +1,4 @@
-"""Prints a FileDescriptorProto as .proto text, the form in which `_schemas` stores it. Layer 4.
+"""Prints a FileDescriptorProto as .proto text, the form in which `_schemas` stores it.
 
 Messages keep their order, including those that maps and groups declare: a serialized record names its message by index.
 """

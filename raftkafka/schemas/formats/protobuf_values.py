@@ -1,4 +1,4 @@
-"""Fills a Protobuf message from JSON. Layer 4.
+"""Fills a Protobuf message from JSON.
 
 The library's own parser changes values without notice. It rounds large integers that have a fraction or an exponent,
 skips what is not Base64, and gives a value to the wrong field if one field's JSON name is the name of another.

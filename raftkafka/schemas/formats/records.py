@@ -1,4 +1,4 @@
-"""What the sandbox runs for the decoder, the encoder and filters, and what the formats share in it. Layer 4."""
+"""What the sandbox runs for the decoder, the encoder and filters, and what the formats share in it."""
 
 from __future__ import annotations
 

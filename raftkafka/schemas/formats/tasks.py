@@ -1,4 +1,4 @@
-"""What the sandbox runs for `schemas.parser`. Layer 4."""
+"""What the sandbox runs for `schemas.parser`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Java's regular expressions and replacements, as far as they can be reproduced exactly. Layer 1, pure."""
+"""Java's regular expressions and replacements, as far as they can be reproduced exactly. Pure."""
 
 from __future__ import annotations
 

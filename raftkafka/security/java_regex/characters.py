@@ -1,4 +1,4 @@
-"""Translates the parts of a Java pattern that match one character: literals and classes. Layer 1, pure.
+"""Translates the parts of a Java pattern that match one character: literals and classes. Pure.
 
 Letter case is spelled out in the result, because the library's own case folding differs from Java's.
 """

@@ -1,4 +1,4 @@
-"""Reads a regular expression of Java character by character, and decodes its escapes. Layer 1, pure."""
+"""Reads a regular expression of Java character by character, and decodes its escapes. Pure."""
 
 from __future__ import annotations
 

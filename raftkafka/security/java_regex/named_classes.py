@@ -1,4 +1,4 @@
-r"""Java's `\d`, `\w`, `\p{...}` and their kin as sets in the syntax of the library `regex`. Layer 1, pure.
+r"""Java's `\d`, `\w`, `\p{...}` and their kin as sets in the syntax of the library `regex`. Pure.
 
 Java's classes hold only ASCII unless the flag `U` is set or the name refers to Unicode.
 """

@@ -1,4 +1,4 @@
-"""Combines translated parts of a pattern, and tracks where Java's engine and ours would disagree. Layer 1, pure.
+"""Combines translated parts of a pattern, and tracks where Java's engine and ours would disagree. Pure.
 
 Java does not always restore a group when it backtracks, so a group can hold the text of an attempt that was given up.
 Such a group is marked as unreliable: the pattern may have it, but nothing may refer to it.

@@ -1,4 +1,4 @@
-"""Translates a pattern of `java.util.regex` into the syntax of the library `regex` (its version 1). Layer 1, pure.
+"""Translates a pattern of `java.util.regex` into the syntax of the library `regex` (its version 1). Pure.
 
 Invariant: the translation matches what Java matches, with the same groups, or the pattern is refused.
 """

@@ -1,4 +1,4 @@
-"""Continuous backup to the object store, and restores from it (docs/design/object-store.md). Layer 3.
+"""Continuous backup to the object store, and restores from it (docs/design/object-store.md).
 
 | step | `controller/` | `leader/` |
 |---|---|---|

@@ -1,6 +1,6 @@
 """Downloads *pieces*, which are byte ranges of a backup's objects, ahead of their use, and verifies their checksums.
 
-Layer 3, on the leaders that restore records, and on the controller when it verifies a backup or reads group offsets. Pieces
+Runs on the leaders that restore records, and on the controller when it verifies a backup or reads group offsets. Pieces
 that lie close together in an object share a request. Invariant: the memory of the pieces that are downloaded ahead is bounded.
 """
 

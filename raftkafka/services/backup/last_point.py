@@ -1,6 +1,6 @@
 """Asks the controller for a restore point before this node stops, so that the backup has what the node has acknowledged.
 
-Layer 3, on every node. The request is the first step of a cut with an id that no cut has.
+Runs on every node. The request is the first step of a cut with an id that no cut has.
 Invariant: the stop goes on after WAIT_S, whatever the store and the other nodes do.
 """
 

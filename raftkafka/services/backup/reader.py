@@ -4,7 +4,7 @@ A store may have the backups of several clusters, each under its own *prefix*. A
 partition, which says where its batches are. It stores the trails as a difference to a *ledger*, which is a full copy of
 earlier ones.
 
-Layer 3, on the controller and on the leaders that restore. Invariant: the reader writes and deletes nothing (O10).
+Runs on the controller and on the leaders that restore. Invariant: the reader writes and deletes nothing (O10).
 Each read counts as progress of the job that makes it.
 """
 

@@ -1,6 +1,6 @@
 """How the controller asks a leader to upload again what the store has lost of a partition's remote log.
 
-Layer 3. The request is an upload of a range that no log has.
+The request is an upload of a range that no log has.
 The response's row describes the follower with the oldest records, if there is one: `reach` is its start, and `problem` the remedy.
 """
 

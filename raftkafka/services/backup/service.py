@@ -1,4 +1,4 @@
-"""The entry to backups and restores on one node. Layer 3.
+"""The entry to backups and restores on one node.
 
 On the controller, it answers the operator's requests, and runs the backup's rounds and the current restore. On every node,
 it passes the steps that the controller asks for to the modules in `leader/`.

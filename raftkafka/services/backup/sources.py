@@ -1,6 +1,6 @@
 """Opens the store that a request names as the *source* of a backup: the node's own store, or another one.
 
-Layer 3. Invariant: the node's credentials, and the platform's, go only to the service of the node's own settings. A request
+Invariant: the node's credentials, and the platform's, go only to the service of the node's own settings. A request
 that names another endpoint must bring its key.
 """
 

@@ -1,4 +1,4 @@
-"""Says what a stopping node has that the backup lacks, and that no other node is left to save. Layer 3, on every node.
+"""Says what a stopping node has that the backup lacks, and that no other node is left to save. Runs on every node.
 
 It compares the node's logs with the newest restore point in the store, so it needs no controller.
 """

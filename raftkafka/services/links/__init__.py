@@ -1,4 +1,4 @@
-"""Links: this cluster follows another one, its source (docs/design/links.md). Layer 3.
+"""Links: this cluster follows another one, its source (docs/design/links.md).
 
 A *mirror* is a topic here that a link fills, and a *copy* is the work on one of its partitions.
 

@@ -1,4 +1,4 @@
-"""The reason why a topic stops if the source has other records than its copy. Layer 3, pure.
+"""The reason why a topic stops if the source has other records than its copy. Pure.
 
 A leader finds that out when it resumes a copy, and the controller when it verifies a promotion.
 """

@@ -1,7 +1,4 @@
-"""The changes of links, which are audited, and what the controller asks of the nodes for a link.
-
-Layer 3.
-"""
+"""The changes of links, which are audited, and what the controller asks of the nodes for a link."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The source of one link, as one node sees it. Layer 3. Invariant: metadata of any other cluster is refused."""
+"""The source of one link, as one node sees it. Invariant: metadata of any other cluster is refused."""
 
 from __future__ import annotations
 

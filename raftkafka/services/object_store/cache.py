@@ -1,6 +1,6 @@
 """Downloaded objects in memory, and the downloads that are running or waiting.
 
-Layer 3. A value's slot is in one of three states:
+A value's slot is in one of three states:
 - *queued*: its download waits for free bytes, or for other downloads to end. Queued downloads begin in order.
 - *held*: it is being downloaded, or a reader needs it. A queued download evicts it only if its reader is slow or has had
   its turn.

@@ -1,6 +1,6 @@
 """Tells the operator why the object `owner` has no token of this cluster, and what to do about it.
 
-Layer 3. A token that was once this cluster's proves that the store has gone back in time, because no token is used twice.
+A token that was once this cluster's proves that the store has gone back in time, because no token is used twice.
 Only memory has the earlier tokens. Without that proof, the advice names each possible cause.
 """
 

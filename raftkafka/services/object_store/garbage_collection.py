@@ -1,6 +1,6 @@
 """Deletes the objects that nothing refers to. It is the only code that deletes records from the store.
 
-Layer 3, on the controller. Garbage collection has two steps, with the grace period `object.store.delete.delay.ms` between
+Runs on the controller. Garbage collection has two steps, with the grace period `object.store.delete.delay.ms` between
 them, so that readers with older metadata can finish:
 1. A *scan* lists the cluster's objects, and writes the names of the garbage among them into a *garbage list*. That is an
    object too, with the time in its name, so a new controller continues the work.

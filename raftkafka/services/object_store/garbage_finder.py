@@ -1,6 +1,6 @@
 """Decides which objects are garbage: those that neither a tiered partition nor the backup refers to.
 
-Layer 3, on the controller. It deletes nothing. A partition's *head* is its record in the metadata that names its current
+Runs on the controller. It deletes nothing. A partition's *head* is its record in the metadata that names its current
 manifest. The manifest refers to pages and remote segments by their *stem*, the part of the name that all objects of one
 remote segment share. Each restore point of the backup has a head for the partition too.
 

@@ -1,6 +1,6 @@
 """Asks the leaders of tiered partitions where their disks begin, so that a takeover knows what can be uploaded again.
 
-Layer 3, on the controller. Invariant: a leader that does not answer has no entry, so silence never passes for records.
+Runs on the controller. Invariant: a leader that does not answer has no entry, so silence never passes for records.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Reads and writes objects within the node's rate limits, and caches those of tiered partitions.
 
-Layer 3. A tiered partition's objects lie in one directory of the store. Its *manifest* lists its remote segments, the older
+A tiered partition's objects lie in one directory of the store. Its *manifest* lists its remote segments, the older
 ones through *pages*, which have the format of a manifest. A remote segment's *index* lists its *blocks*, the runs of batches
 that are downloaded as one. Invariant: no value comes from an object whose checksum is wrong, and the error then names the
 object.

@@ -1,6 +1,6 @@
 """Keeps two clusters from writing under one prefix of the object store (O10).
 
-Layer 3. Copies of a cluster's disks have its prefix, and their older metadata would take newer objects for garbage. So the
+Copies of a cluster's disks have its prefix, and their older metadata would take newer objects for garbage. So the
 controller keeps renewing the cluster's *claim*: it commits a fresh random token through Raft, and then swaps it into the
 object `PREFIX/owner` with a conditional write. Of two clusters with the same origin, only one knows the token that is there
 next. The other finds an unknown token, and then commits no upload and deletes nothing.

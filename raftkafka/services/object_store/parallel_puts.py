@@ -1,4 +1,4 @@
-"""Writes several objects at once, while the caller reads the content of the next one from its disk. Layer 3."""
+"""Writes several objects at once, while the caller reads the content of the next one from its disk."""
 
 from __future__ import annotations
 

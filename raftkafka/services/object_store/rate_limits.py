@@ -1,4 +1,4 @@
-"""Counts a node's uploads or downloads, and keeps them within their rate limit. Layer 3."""
+"""Counts a node's uploads or downloads, and keeps them within their rate limit."""
 
 from __future__ import annotations
 

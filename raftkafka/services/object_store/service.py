@@ -1,6 +1,6 @@
 """Joins what tiering and the backup share of the object store, and runs its probe, claim and garbage collection.
 
-Layer 3. The *probe* tries each kind of request until one attempt succeeds. The *claim* is the cluster's proof that no copy of
+The *probe* tries each kind of request until one attempt succeeds. The *claim* is the cluster's proof that no copy of
 it uses the same objects: the controller keeps renewing it, and collects garbage only while it holds.
 Nothing is deleted before a probe has succeeded, because a claim proves nothing in a store that cannot fence (O10).
 Invariant (O7): each loop waits only for its own work, so a slow store holds up neither the disks nor the other loops.

@@ -1,6 +1,6 @@
 """A wall clock for deletions, which does not follow a jump ahead until that has lasted.
 
-Layer 3. It compares the node's wall clock with the event loop's clock, which never jumps. So it knows only the jumps since the
+It compares the node's wall clock with the event loop's clock, which never jumps. So it knows only the jumps since the
 node's start. Invariant: it is never ahead of the wall clock.
 """
 

@@ -1,6 +1,6 @@
 """Confirms a node's clock by the store's, before retention deletes uploaded records by it.
 
-Layer 3. A node that starts with a clock far ahead cannot tell that from a long stop. The store can: the controller keeps
+A node that starts with a clock far ahead cannot tell that from a long stop. The store can: the controller keeps
 writing the object `owner`, and the store dates each write. Invariant: it confirms no time that is more than `SLACK_MS` after
 one that the store has reached.
 """

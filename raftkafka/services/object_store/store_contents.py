@@ -1,6 +1,6 @@
 """Finds out what the store has of a partition, so that a takeover does not continue from a half-finished copy.
 
-Layer 3, on the controller. It uses no cache, because a cached object proves nothing about the store. Manifests, pages and
+Runs on the controller. It uses no cache, because a cached object proves nothing about the store. Manifests, pages and
 indexes are verified by their checksums. The parts with the records only have to be in the listing, which needs one request
 for a thousand of them.
 """

@@ -1,6 +1,6 @@
 """Takes over the objects of a cluster that is gone, as `object.store.takeover` orders.
 
-Layer 3, on the controller. A cluster that was restored from older copies of its disks finds an unknown token in the object
+Runs on the controller. A cluster that was restored from older copies of its disks finds an unknown token in the object
 `owner`, and so does not own its objects. The operator names that token, and chooses:
 - `keep:TOKEN`: the cluster continues its own history. What the other cluster has added becomes garbage.
 - `adopt:TOKEN`: each tiered partition continues from the newest manifest in the store, because the one that its metadata

@@ -1,6 +1,6 @@
 """Follows `object.store.takeover`, which `rk cluster take-over-store` sets for the cluster, or an operator in a file.
 
-Layer 3. Invariants: an order takes nothing from a cluster that still replaces its token. A cluster-wide order stays until the
+Invariants: an order takes nothing from a cluster that still replaces its token. A cluster-wide order stays until the
 backup has looked for its objects and written a restore point, because the order tells a new controller to look (O12).
 """
 

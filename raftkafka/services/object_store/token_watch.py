@@ -1,6 +1,6 @@
 """Finds out whether another cluster with the same origin is running, before this one replaces the token (O10).
 
-Layer 3, on the controller. A running owner replaces its token in every interval. So a token that stays the same for two
+Runs on the controller. A running owner replaces its token in every interval. So a token that stays the same for two
 intervals shows that no owner is running, and needs no clock that the two clusters share.
 
 The copy of a single node knows its original's token, and would replace it at once. So each token is *signed* with the *place*

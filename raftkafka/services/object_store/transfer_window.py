@@ -1,6 +1,6 @@
 """Limits the bytes that one node transfers at once in one direction, by how long its transfers take.
 
-Layer 3. Concurrent transfers share the line. If too many run on a slow one, all time out and none arrives. So the *window* is
+Concurrent transfers share the line. If too many run on a slow one, all time out and none arrives. So the *window* is
 what the line is expected to carry in `TARGET_S`. On a slow line, more transfers make each take longer, and the window stops
 growing. With a distant store they do not, and it goes on growing.
 """

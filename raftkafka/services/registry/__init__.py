@@ -1,4 +1,4 @@
-"""Layer 4: the schema registry, with Confluent's REST API.
+"""The schema registry, with Confluent's REST API.
 
 See docs/guides/schema-registry.md and docs/design/schema-registry.md.
 """

@@ -1,4 +1,4 @@
-"""Handlers for associations, which tell serializers the subject of a topic's keys or values. Layer 4.
+"""Handlers for associations, which tell serializers the subject of a topic's keys or values.
 
 A STRONG association owns its subject, WEAK ones may share it. A frozen association also refuses new versions.
 """

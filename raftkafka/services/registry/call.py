@@ -1,4 +1,4 @@
-"""One request: its arguments and ACLs, checked as a handler reads them, and the records that it proposes. Layer 4."""
+"""One request: its arguments and ACLs, checked as a handler reads them, and the records that it proposes."""
 
 from __future__ import annotations
 

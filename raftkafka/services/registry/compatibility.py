@@ -1,4 +1,4 @@
-"""Compatibility levels: which versions a new schema is compared with, and in which direction. Layer 4."""
+"""Compatibility levels: which versions a new schema is compared with, and in which direction."""
 
 from __future__ import annotations
 

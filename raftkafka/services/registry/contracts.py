@@ -1,4 +1,4 @@
-"""The metadata and rule sets of schemas. The registry stores and merges rules; clients run them. Layer 4."""
+"""The metadata and rule sets of schemas. The registry stores and merges rules; clients run them."""
 
 from __future__ import annotations
 

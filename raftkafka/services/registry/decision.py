@@ -1,4 +1,4 @@
-"""Decides one request on the state: its response, and the records that must be written first. Layer 4.
+"""Decides one request on the state: its response, and the records that must be written first.
 
 A handler runs in slices, so it may pause at any yield point. It leaves them only to await `Call.ask`.
 """

@@ -1,4 +1,4 @@
-"""Handlers that delete. A soft delete hides a version but keeps its id readable; a permanent delete must follow a soft one. Layer 4."""
+"""Handlers that delete. A soft delete hides a version but keeps its id readable; a permanent delete must follow a soft one."""
 
 from __future__ import annotations
 

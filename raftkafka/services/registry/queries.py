@@ -1,4 +1,4 @@
-"""Handlers that read subjects, versions and schemas. Layer 4.
+"""Handlers that read subjects, versions and schemas.
 
 A list omits what the caller's ACLs do not allow. A request for one subject or schema is refused instead.
 """

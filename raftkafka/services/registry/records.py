@@ -1,4 +1,4 @@
-"""The records of `_schemas` in Confluent's format: JSON keys and values, and tombstones. Layer 4.
+"""The records of `_schemas` in Confluent's format: JSON keys and values, and tombstones.
 
 Compaction compares keys as bytes, so the fields of a key keep their order.
 """

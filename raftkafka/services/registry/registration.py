@@ -1,4 +1,4 @@
-"""Handlers that receive a schema: register it, look it up, or check its compatibility. Layer 4."""
+"""Handlers that receive a schema: register it, look it up, or check its compatibility."""
 
 from __future__ import annotations
 

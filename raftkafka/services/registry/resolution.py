@@ -1,4 +1,4 @@
-"""Resolves the references of a schema, and asks the parser about it. Layer 4."""
+"""Resolves the references of a schema, and asks the parser about it."""
 
 from __future__ import annotations
 

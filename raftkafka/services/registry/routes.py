@@ -1,4 +1,4 @@
-"""The table of routes. Paths are split before they are decoded, because a subject may contain a slash. Layer 4."""
+"""The table of routes. Paths are split before they are decoded, because a subject may contain a slash."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds the schemas of a link's source that this node cannot parse; implements `ports.registry.SchemaCheck`. Layer 4."""
+"""Finds the schemas of a link's source that this node cannot parse; implements `ports.registry.SchemaCheck`."""
 
 from __future__ import annotations
 

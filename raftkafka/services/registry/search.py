@@ -1,4 +1,4 @@
-"""Finds the version of a subject that has a given schema, in any spelling. Layer 4.
+"""Finds the version of a subject that has a given schema, in any spelling.
 
 Java parses a schema and prints it again before it looks it up, so equal schemas can have different texts. Among several
 equal versions, one with the text that was sent is preferred, then one with its canonical text, and then the newest.

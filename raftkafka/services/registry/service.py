@@ -1,4 +1,4 @@
-"""Answers the requests of the REST API; implements `ports.registry.Registry`. Layer 4.
+"""Answers the requests of the REST API; implements `ports.registry.Registry`.
 
 A request is decided on a state that has caught up with the leader of `_schemas`. One that would write is passed on to
 that leader, which decides it again, one at a time. If the leader runs no registry, the request is decided here. Either

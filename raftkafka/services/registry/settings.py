@@ -1,4 +1,4 @@
-"""Handlers for the config and the mode of the registry, a context or a subject. Layer 4.
+"""Handlers for the config and the mode of the registry, a context or a subject.
 
 These three are the scopes. A narrower scope inherits what it does not set.
 """

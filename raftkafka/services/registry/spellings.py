@@ -1,4 +1,4 @@
-"""What the parser has found out about stored versions, with an index for the search. Layer 4.
+"""What the parser has found out about stored versions, with an index for the search.
 
 This is a cache: it is filled by requests, differs between nodes, and is never stored.
 """

@@ -1,4 +1,4 @@
-"""The content of the registry, with its indexes. It changes only by applying records of `_schemas`. Layer 4.
+"""The content of the registry, with its indexes. It changes only by applying records of `_schemas`.
 
 Invariants: `apply` raises and pauses only while the indexes agree with the versions. A returned list is a copy, and a
 returned iterator tolerates records that are applied while it pauses.

@@ -1,4 +1,4 @@
-"""Keeps the state equal to `_schemas`, and writes to that topic. Layer 4.
+"""Keeps the state equal to `_schemas`, and writes to that topic.
 
 Invariants: the state holds only records that were read from the leader. A caller of `catch_up` is served by a read that
 was sent after its call.

@@ -1,4 +1,4 @@
-"""Schemas, their versions, and the names of subjects. Layer 4.
+"""Schemas, their versions, and the names of subjects.
 
 A subject is a named sequence of versions. A context is a namespace of subjects with ids of its own.
 """

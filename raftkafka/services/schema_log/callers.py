@@ -1,4 +1,4 @@
-"""Judges the callers of a registry by the cluster's ACLs; implements `ports.registry.SubjectRights`. Layer 3."""
+"""Judges the callers of a registry by the cluster's ACLs; implements `ports.registry.SubjectRights`."""
 
 from __future__ import annotations
 

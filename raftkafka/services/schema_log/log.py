@@ -1,4 +1,4 @@
-"""`_schemas` as a registry uses it: current reads, and appends that are fenced by the log's end. Layer 3.
+"""`_schemas` as a registry uses it: current reads, and appends that are fenced by the log's end.
 
 Invariants: the leader appends only what was decided on its whole log. It reports an end only after every replica
 that could succeed it has denied a newer leader; its lease is not enough, because the controller replaces an unreachable

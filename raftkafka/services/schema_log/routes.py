@@ -1,4 +1,4 @@
-"""AskRegistry and SyncSchemas. Layer 3.
+"""AskRegistry and SyncSchemas.
 
 Every node keeps `_schemas` for the registries of the cluster, also one that runs none itself.
 """

@@ -1,6 +1,6 @@
 """Looks for a follower's records in this node's store, before the follower drops its log and starts again after it.
 
-Layer 3. That happens to a follower that has fallen behind its leader's local start. Invariant (O4): the leader's word that
+That happens to a follower that has fallen behind its leader's local start. Invariant (O4): the leader's word that
 the records are uploaded is not enough. If the store has lost them since, this log may be their last copy.
 """
 

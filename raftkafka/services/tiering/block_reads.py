@@ -1,6 +1,6 @@
 """Reads a partition's records from the cached blocks of the store, and downloads the next blocks before they are asked for.
 
-Layer 3. The way to an offset leads through several objects: the partition's manifest lists its remote segments, the older
+The way to an offset leads through several objects: the partition's manifest lists its remote segments, the older
 ones through pages. A remote segment's index lists its blocks, and a block is a run of batches that is downloaded as one.
 Nothing here waits: a read that lacks an object starts its download and raises, and the caller reads again later.
 

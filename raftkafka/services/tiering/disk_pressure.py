@@ -1,6 +1,6 @@
 """Keeps tiered logs from filling a disk, whatever their segment size and local retention.
 
-Layer 3. A disk's *reserve* is the free space that it keeps for clients' writes (`DiskRoom.reserve_bytes`). There are three
+A disk's *reserve* is the free space that it keeps for clients' writes (`DiskRoom.reserve_bytes`). There are three
 remedies, and each prepares the next:
 1. Large active segments are closed, because only closed segments are uploaded.
 2. Uploads begin without waiting for the next round, once the records that are only local take a third as much as is free.

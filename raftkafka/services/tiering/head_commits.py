@@ -1,6 +1,6 @@
 """Has the controller commit new heads for the partitions that this node leads, many in one request.
 
-Layer 3. A *head* is what the metadata knows of a tiered partition: the offsets that the store has, and the manifest that
+A *head* is what the metadata knows of a tiered partition: the offsets that the store has, and the manifest that
 lists their objects. Invariant (O2): a change counts only once the partition shows it, whatever the controller responds. So a
 request whose outcome is unknown is simply repeated.
 """

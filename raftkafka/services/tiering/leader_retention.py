@@ -1,6 +1,6 @@
 """Applies retention to the tiered partitions that this node leads, by a time that it can trust.
 
-Layer 3. One node's wrong clock would delete the history for all replicas. So a jump ahead counts only once it has lasted, and
+One node's wrong clock would delete the history for all replicas. So a jump ahead counts only once it has lasted, and
 uploaded records expire only by a time that the store confirms. A directory has no clock of its own, so there overdue records wait
 (`overdue_hold.py`). `retention.bytes` needs no clock.
 """

@@ -1,6 +1,6 @@
 """Removes uploaded records from this node's disks, right after it has found them in its own store.
 
-Layer 3. Local retention, a full disk and the leader's local start only ask for a removal. Invariant (O4): the metadata's word
+Local retention, a full disk and the leader's local start only ask for a removal. Invariant (O4): the metadata's word
 that records are uploaded is not enough. The store may have lost them, or this node may have another store than the leader.
 Nor do objects count while another cluster owns them.
 """

@@ -1,6 +1,6 @@
 """Holds back the retention of uploaded records after a start, if nothing can confirm the node's clock.
 
-Layer 3. A directory that serves as the object store has the clock of its host. A node that starts with that clock far ahead
+A directory that serves as the object store has the clock of its host. A node that starts with that clock far ahead
 cannot tell this from a long stop. In both cases its first look at a partition finds records that expired long ago, which a
 running leader would have deleted. Their deletion cannot be undone, so it waits, as that of many restore points does.
 

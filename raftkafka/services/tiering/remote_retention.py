@@ -1,6 +1,6 @@
 """Computes where `retention.ms` and `retention.bytes` let a tiered partition begin, over the store and the disk together.
 
-Layer 3. It changes nothing: the leader commits the new start, and garbage collection later deletes the objects. As in a
+It changes nothing: the leader commits the new start, and garbage collection later deletes the objects. As in a
 local log, whole segments go, oldest first. So the remote segments come first, and local ones only if all of those expire.
 The partition's *head* is what the metadata knows of its records in the store. It names the manifest that lists them.
 `local.retention.*`, which removes only a disk's copy, is in `storage/cleanup/local_retention.py`.

@@ -1,6 +1,6 @@
 """The object store as partitions see it: reads, searches by time, leader epochs, producers, and the deletion of records.
 
-Layer 3. It implements `partitions.remote.RemoteTier`. A partition's *head* is what the metadata knows of its records in the
+It implements `partitions.remote.RemoteTier`. A partition's *head* is what the metadata knows of its records in the
 store: their offsets, and the manifest object that lists their remote segments. Invariant (O5): nothing below a partition's
 earliest offset is served, also if that has moved during a download.
 """

@@ -1,6 +1,6 @@
 """Uploads records again that the store has lost and the leader's disk still has.
 
-Layer 3, on the leader. A repair is an upload whose manifest has new remote segments in the place of the lost ones. The head
+Runs on the leader. A repair is an upload whose manifest has new remote segments in the place of the lost ones. The head
 keeps its offsets. It gives up no record: what the disk lacks too stays listed, so the operator can still put it back.
 """
 

@@ -1,6 +1,6 @@
 """Begins the repair of a remote log in which the backup's check has found a loss.
 
-Layer 3, on the leader. Tiered storage by itself meets a loss only when it wants to remove the local copy, which may be days
+Runs on the leader. Tiered storage by itself meets a loss only when it wants to remove the local copy, which may be days
 later. All restore points until then would lack these records.
 """
 

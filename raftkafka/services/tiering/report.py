@@ -1,6 +1,6 @@
 """What operators see of this node's tiered storage: the response to DescribeTiers, and the figures for the metrics.
 
-Layer 3. It keeps no state. The problems come from the node's table, under the public names of `WORKS`.
+It keeps no state. The problems come from the node's table, under the public names of `WORKS`.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Uploads the next closed segments of one partition, and builds the head that has them.
 
-Layer 3, on the leader. Each local segment becomes a *remote segment*: its batches in one or more objects, the *parts*, and
+Runs on the leader. Each local segment becomes a *remote segment*: its batches in one or more objects, the *parts*, and
 an index of the blocks in these. A new manifest then lists all remote segments of the partition, the older ones through
 pages. The *head* is the record for the metadata that names this manifest. Nothing counts until the caller commits it.
 

@@ -1,6 +1,6 @@
 """Joins the parts of tiered storage in one node, tracks its tiered replicas, and starts their periodic work.
 
-Layer 3. Invariant (O7): each loop waits only for its own work, so a slow store holds up neither the disks nor the other loops.
+Invariant (O7): each loop waits only for its own work, so a slow store holds up neither the disks nor the other loops.
 """
 
 from __future__ import annotations

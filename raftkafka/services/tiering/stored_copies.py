@@ -1,6 +1,6 @@
 """Looks for a partition's uploaded records in this node's own store.
 
-Layer 3. It uses no cache, because a cached object proves nothing about the store. Manifests, pages and indexes are verified
+It uses no cache, because a cached object proves nothing about the store. Manifests, pages and indexes are verified
 by their checksums. Of each part it reads the last byte, which shows that the part exists and has its length.
 """
 

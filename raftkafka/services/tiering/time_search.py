@@ -1,6 +1,6 @@
 """Finds a record by its timestamp among those that the object store has of a partition.
 
-Layer 3. The partition's manifest lists its remote segments, the older ones through pages. A remote segment's index lists its
+The partition's manifest lists its remote segments, the older ones through pages. A remote segment's index lists its
 blocks of batches. Every row of these lists states its largest timestamp, so a search usually downloads one page, one index
 and one block.
 """

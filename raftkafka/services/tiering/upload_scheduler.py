@@ -1,6 +1,6 @@
 """Schedules the work of the leaders of tiered partitions: retention, and then the upload of closed segments.
 
-Layer 3. A few workers take the partitions in turn, so one with a long backlog does not hold up the others. A failure stops
+A few workers take the partitions in turn, so one with a long backlog does not hold up the others. A failure stops
 only its partition, until that is queued again (O7, O13). A partition's *head* is what the metadata knows of its records in
 the store: their offsets, and the manifest object that lists them. Both kinds of work end with the commit of a new head.
 """

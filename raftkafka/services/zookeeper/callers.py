@@ -1,4 +1,4 @@
-"""The user of a ZooKeeper connection, as the controller and the audit log need it. Layer 3."""
+"""The user of a ZooKeeper connection, as the controller and the audit log need it."""
 
 from __future__ import annotations
 

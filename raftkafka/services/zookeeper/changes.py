@@ -1,6 +1,6 @@
 """Changes of the tree by the ZooKeeper clients of this node: one at a time for each session, through the controller.
 
-Layer 3. A change whose outcome is unknown closes the connection, so that no later change takes effect.
+A change whose outcome is unknown closes the connection, so that no later change takes effect.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The ZooKeeper authentication schemes supported for `addauth`.
 
-Layer 3. `digest` follows ZooKeeper's `DigestAuthenticationProvider`: base64 of the SHA-1 of "user:password". ACLs store
+`digest` follows ZooKeeper's `DigestAuthenticationProvider`: base64 of the SHA-1 of "user:password". ACLs store
 this hash, so it cannot be changed. It is no protection against a client that has seen the ACL.
 """
 

@@ -1,5 +1,5 @@
 """Authorization at the ZooKeeper port: it shows and changes the whole cluster, so reads require DESCRIBE on the cluster
-and writes require ALTER. The data of a znode with configs also requires the right to those configs. Layer 3.
+and writes require ALTER. The data of a znode with configs also requires the right to those configs.
 
 Clients are identified by their certificate, or log in with `addauth digest NAME:PASSWORD`.
 """

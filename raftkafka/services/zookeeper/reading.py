@@ -1,6 +1,6 @@
 """Serves ZooKeeper reads from this node's image and sets their watches.
 
-Layer 3. Rules and precedence are ZooKeeper's (`FinalRequestProcessor`, `DataTree.setWatches`, 3.8.4). Each request is
+Rules and precedence are ZooKeeper's (`FinalRequestProcessor`, `DataTree.setWatches`, 3.8.4). Each request is
 answered from one image. It may pause, but the service lets no event come between a read and its watch. A client that may
 not read a node learns only that it exists.
 """

@@ -1,6 +1,6 @@
 """Serves this node's ZooKeeper clients; implements `ports.zookeeper.ZooKeeperService`.
 
-Layer 3. Reads use this node's image; writes and session changes go to the controller. Invariants:
+Reads use this node's image; writes and session changes go to the controller. Invariants:
 
 - A client never sees older state: it is refused if it has seen more than this node has applied.
 - A watch event is delivered before any response that shows the change.

@@ -1,6 +1,6 @@
 """The sessions of this node's ZooKeeper clients. The controller creates, moves, closes and expires them.
 
-Layer 3. A node that cannot reach the controller closes its connections, because their sessions are expiring.
+A node that cannot reach the controller closes its connections, because their sessions are expiring.
 """
 
 from __future__ import annotations

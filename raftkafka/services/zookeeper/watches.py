@@ -1,6 +1,6 @@
 """The watches of all connections of this node, by path.
 
-Layer 3, no I/O. The rules are those of ZooKeeper's `DataTree` and its two `WatchManager`s (3.8). The cost of an event
+No I/O. The rules are those of ZooKeeper's `DataTree` and its two `WatchManager`s (3.8). The cost of an event
 depends only on the watches that it fires and the depth of its path. Watches fire in the order in which they were set,
 which keeps simulations deterministic.
 """

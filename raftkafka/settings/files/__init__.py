@@ -1,1 +1,1 @@
-"""Reads a settings file, with what it refers to, into values and findings. Layer 0."""
+"""Reads a settings file, with what it refers to, into values and findings."""

@@ -1,4 +1,4 @@
-"""Translates the settings of Aiven's plug-in for tiered storage into an object store. Layer 0.
+"""Translates the settings of Aiven's plug-in for tiered storage into an object store.
 
 Invariant: these keys never stop a start. If they cannot be followed exactly, the node has no store, and a warning says why.
 """

@@ -1,4 +1,4 @@
-"""Errors, warnings and notes about the lines of a settings file. Layer 0."""
+"""Errors, warnings and notes about the lines of a settings file."""
 
 from __future__ import annotations
 

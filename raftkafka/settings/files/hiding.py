@@ -1,4 +1,4 @@
-"""Decides what a message or a diff may quote from a settings file. Layer 0, pure.
+"""Decides what a message or a diff may quote from a settings file. Pure.
 
 Invariant: a value is shown only if its key is known to hold no secret. A secret may also stand in a comment, under a
 misspelt key, or in a continued line that has lost its backslash.

@@ -1,4 +1,4 @@
-"""The system properties that Kafka's scripts would give to their JVM, such as the name of the JAAS file. Layer 0."""
+"""The system properties that Kafka's scripts would give to their JVM, such as the name of the JAAS file."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Checks `server.properties` files, individually and as a cluster.
 
-Layer 0. `reading` checks each file, so `rk broker` rejects the same errors. This module adds the conflicts between
+`reading` checks each file, so `rk broker` rejects the same errors. This module adds the conflicts between
 files: duplicate ids and advertised addresses.
 """
 

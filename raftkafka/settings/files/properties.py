@@ -1,6 +1,6 @@
 r"""Parses Java properties into keys and values with their line numbers.
 
-Layer 0. The format is that of `java.util.Properties.load`: comments with `#` or `!`, separators `=`, `:` or blanks, a
+The format is that of `java.util.Properties.load`: comments with `#` or `!`, separators `=`, `:` or blanks, a
 backslash that continues a line, the escapes `\t \n \r \f \uXXXX`. One deliberate difference: trailing whitespace is
 dropped from values, because an invisible space after a port is hard to find.
 """

@@ -1,6 +1,6 @@
 """Reads a `server.properties` in one pass into settings and findings.
 
-Layer 0. All errors are reported, not only the first. Invariant: a rule about several keys is skipped if one of them is
+All errors are reported, not only the first. Invariant: a rule about several keys is skipped if one of them is
 invalid, because that setting then has its default and the message would mislead.
 """
 

@@ -1,4 +1,4 @@
-"""Recognizes raftkafka's and Kafka's keys, and suggests corrections for unknown ones. Layer 0."""
+"""Recognizes raftkafka's and Kafka's keys, and suggests corrections for unknown ones."""
 
 from __future__ import annotations
 

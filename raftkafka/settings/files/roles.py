@@ -1,6 +1,6 @@
 """Interprets Kafka's listener and role keys: the purpose of each listener, and the node's quorum.
 
-Layer 0. As in Kafka, `controller.listener.names` takes listeners out of those for clients, `inter.broker.listener.name`
+As in Kafka, `controller.listener.names` takes listeners out of those for clients, `inter.broker.listener.name`
 chooses the one that brokers use, and controller addresses are not advertised. Unlike in Kafka, every node is a broker,
 unless its only other listener is CONTROLLER_ONLY.
 """

@@ -1,4 +1,4 @@
-"""What a settings file may refer to: environment variables and other files. Layer 0; `adapters.system.surroundings` has the real ones."""
+"""What a settings file may refer to: environment variables and other files. `adapters.system.surroundings` has the real ones."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The keys of `server.properties` that this node acts on: one row per key, in order of precedence.
 
-Layer 0. Where several keys set one field, the one that comes first in the table wins, as in Kafka (`log.retention.ms` over
+Where several keys set one field, the one that comes first in the table wins, as in Kafka (`log.retention.ms` over
 `.minutes` over `.hours`). Adding a setting is one field in `values` and one row in this package.
 
 The key of a topic config needs no row, because its declaration in `settings/topics/` has the facts. A table may name the

@@ -1,4 +1,4 @@
-"""The keys for replication, the controller and balancing. Layer 0."""
+"""The keys for replication, the controller and balancing."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Reads the broker settings of the consumer protocol (KIP-848), and reports contradictions in them and in those of share groups.
 
-Layer 0. Earlier releases accepted any value for these keys. Where Kafka refuses to start, a node therefore only reports the problem.
+Earlier releases accepted any value for these keys. Where Kafka refuses to start, a node therefore only reports the problem.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The keys for groups and transactions. Layer 0."""
+"""The keys for groups and transactions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Names of Kafka's broker settings, versions 0.8 to 4.4, that nothing here depends on. Layer 0; `kafka_keys` has the reasons."""
+"""Names of Kafka's broker settings, versions 0.8 to 4.4, that nothing here depends on. `kafka_keys` has the reasons."""
 
 from __future__ import annotations
 

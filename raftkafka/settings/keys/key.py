@@ -1,4 +1,4 @@
-"""One row of the table of keys. Layer 0."""
+"""One row of the table of keys."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The keys for logs: segments, retention, compaction and syncs. Layer 0."""
+"""The keys for logs: segments, retention, compaction and syncs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The keys for the ZooKeeper port, traces and connections. Layer 0."""
+"""The keys for the ZooKeeper port, traces and connections."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The keys for a node's identity, directories, listeners, rights and defaults. Layer 0."""
+"""The keys for a node's identity, directories, listeners, rights and defaults."""
 
 from __future__ import annotations
 

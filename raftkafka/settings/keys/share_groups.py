@@ -1,4 +1,4 @@
-"""The broker settings of share groups (KIP-932) and their dead letters (KIP-1191). Layer 0.
+"""The broker settings of share groups (KIP-932) and their dead letters (KIP-1191).
 
 Kafka also limits the bounds: it allows no lock below 1 s, for example. Here they may be lowered for tests and short jobs.
 """

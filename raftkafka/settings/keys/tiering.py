@@ -1,6 +1,6 @@
 """The keys for the object store, tiered storage and the backup.
 
-Layer 0. A message never quotes a URL, which may hold a secret.
+A message never quotes a URL, which may hold a secret.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The keys that set the defaults of topic configs, derived from the declarations in `settings/topics/`. Layer 0."""
+"""The keys that set the defaults of topic configs, derived from the declarations in `settings/topics/`."""
 
 from __future__ import annotations
 

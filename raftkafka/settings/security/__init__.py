@@ -1,1 +1,1 @@
-"""Reads the protocols and logins of listeners from their keys and from JAAS files. Layer 0."""
+"""Reads the protocols and logins of listeners from their keys and from JAAS files."""

@@ -1,4 +1,4 @@
-"""Parses the values of `sasl.jaas.config` as Kafka does, and JAAS files as the JDK does. Layer 0.
+"""Parses the values of `sasl.jaas.config` as Kafka does, and JAAS files as the JDK does.
 
 The two grammars differ: only a value takes single quotes, and only a file has sections and `${property}`. Messages
 quote nothing from the text, because a misplaced quote turns part of a password into a name.

@@ -1,4 +1,4 @@
-"""Splits JAAS text into tokens, as `java.io.StreamTokenizer` does for Kafka and for the JDK. Layer 0.
+"""Splits JAAS text into tokens, as `java.io.StreamTokenizer` does for Kafka and for the JDK.
 
 Three of its rules are easy to miss. A single `/` begins a comment. A word cannot begin with a digit, `.` or `-`. A
 quoted string also ends at the end of its line.

@@ -1,4 +1,4 @@
-"""The three forms of a security key: plain, under `listener.name.NAME.`, and under `listener.name.NAME.MECHANISM.`. Layer 0."""
+"""The three forms of a security key: plain, under `listener.name.NAME.`, and under `listener.name.NAME.MECHANISM.`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The values of Kafka's `sasl.*` keys, and of the keys that name Java classes for logins. Layer 0."""
+"""The values of Kafka's `sasl.*` keys, and of the keys that name Java classes for logins."""
 
 from __future__ import annotations
 

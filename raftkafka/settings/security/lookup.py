@@ -1,4 +1,4 @@
-"""Finds the value of a security key for one listener, with Kafka's precedence, and records which keys were read. Layer 0."""
+"""Finds the value of a security key for one listener, with Kafka's precedence, and records which keys were read."""
 
 from __future__ import annotations
 

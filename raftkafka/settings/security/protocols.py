@@ -1,6 +1,6 @@
 """The security protocol, certificates and logins of each listener.
 
-Layer 0. As in Kafka, a listener named after a protocol uses that protocol unless `listener.security.protocol.map` says
+As in Kafka, a listener named after a protocol uses that protocol unless `listener.security.protocol.map` says
 otherwise. Users that are created while the cluster runs are stored in the metadata, and log in with PLAIN as well as
 with SCRAM.
 """

@@ -1,4 +1,4 @@
-"""The login modules of a listener's mechanisms, from `sasl.jaas.config` or from a JAAS file. Layer 0.
+"""The login modules of a listener's mechanisms, from `sasl.jaas.config` or from a JAAS file.
 
 As in Kafka, a mechanism's own setting comes first, then the file's section `LISTENER.KafkaServer`, then `KafkaServer`.
 Invariant: a module or an option that might restrict logins, and is not implemented, stops the start.

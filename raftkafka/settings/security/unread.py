@@ -1,4 +1,4 @@
-"""Accounts for the security keys of a file that no listener has read. Layer 0.
+"""Accounts for the security keys of a file that no listener has read.
 
 Kafka would not read them either. Such a key stops the start if a listener could use it, has another value, and the key
 is a guard or its prefix is misspelt. Every other one gets a message, so that a safe file of Kafka still starts a node.

@@ -1,4 +1,4 @@
-"""Reports the valid security settings that have another effect than in earlier releases. Layer 0.
+"""Reports the valid security settings that have another effect than in earlier releases.
 
 `rk lint` lists them all, and `node.upgrade_guard` acts on those that admit more.
 """

@@ -1,6 +1,6 @@
 """The table of topic configs. Names and ranges are Kafka's (https://kafka.apache.org/documentation/#topicconfigs).
 
-Layer 0. A config is declared once: in `logs` if a log reads it, otherwise in `others`. Its validation, its broker key, its
+A config is declared once: in `logs` if a log reads it, otherwise in `others`. Its validation, its broker key, its
 fields in `LogSettings` and `LogConfig`, DescribeConfigs, what a link inherits and the manual derive from the declaration.
 """
 

@@ -1,6 +1,6 @@
 """The values that a topic config accepts, and how their text becomes a typed value.
 
-Layer 0. The type parameter lets mypy compare a declaration's values with its default and its field.
+The type parameter lets mypy compare a declaration's values with its default and its field.
 """
 
 from __future__ import annotations

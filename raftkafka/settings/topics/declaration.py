@@ -1,6 +1,6 @@
 """What the declaration of a topic config states.
 
-Layer 0. A fact that has no safe default is a required argument, so a declaration without it fails in mypy and at import.
+A fact that has no safe default is a required argument, so a declaration without it fails in mypy and at import.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The topic configs that a log reads as attributes of its `LogConfig`, each declared once.
 
-Layer 0. `LogSettings` inherits these fields and holds the broker's values. `LogConfig` inherits them too, and holds one
+`LogSettings` inherits these fields and holds the broker's values. `LogConfig` inherits them too, and holds one
 topic's. Defaults are Kafka's.
 """
 

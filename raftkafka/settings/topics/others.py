@@ -1,4 +1,4 @@
-"""The topic configs that are no attribute of a `LogConfig`, each declared once. Layer 0."""
+"""The topic configs that are no attribute of a `LogConfig`, each declared once."""
 
 from __future__ import annotations
 

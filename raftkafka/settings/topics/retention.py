@@ -1,4 +1,4 @@
-"""Finds the changes of a topic's configs that can delete records sooner. Layer 0.
+"""Finds the changes of a topic's configs that can delete records sooner.
 
 A config that the topic does not set comes from each broker's own settings, so every broker is judged. The default of a
 broker that does not answer may be anything.

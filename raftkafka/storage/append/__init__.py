@@ -1,1 +1,1 @@
-"""Layer 2: adds batches to the end of a log."""
+"""Adds batches to the end of a log."""

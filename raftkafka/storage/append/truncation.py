@@ -1,6 +1,6 @@
 """Removes the end of a log.
 
-Layer 2. Invariant: a disk error in the middle of a truncation takes the log offline.
+Invariant: a disk error in the middle of a truncation takes the log offline.
 """
 
 from __future__ import annotations

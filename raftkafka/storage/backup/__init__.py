@@ -1,1 +1,1 @@
-"""The objects of a continuous backup: their names, their bytes, and which of them stay. Layer 2, pure."""
+"""The objects of a continuous backup: their names, their bytes, and which of them stay. Pure."""

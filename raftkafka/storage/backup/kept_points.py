@@ -1,6 +1,6 @@
 """Decides which restore points a backup keeps: all recent ones, and ever fewer of the older ones.
 
-Layer 2, pure. Invariants: the newest complete restore point stays, however old it is. A clock alone drops none: an
+Pure. Invariants: the newest complete restore point stays, however old it is. A clock alone drops none: an
 age is measured by a monotonic clock, or else the count of rounds must confirm it. This module deletes nothing:
 `services/object_store/garbage_collection.py` deletes the objects that only dropped restore points needed.
 """

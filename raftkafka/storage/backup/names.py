@@ -1,4 +1,4 @@
-"""The names of a backup's objects in the store. Layer 2, pure.
+"""The names of a backup's objects in the store. Pure.
 
     points/PREFIX/NUMBER-TIME-RANDOM.point     a complete restore point; a partial one ends with .partial
     PREFIX/backup/GENERATION-RANDOM.ledger     a part of a ledger: the lists of extents that later restore points refer to

@@ -1,4 +1,4 @@
-"""A restore point, and its bytes in the store. Layer 2, pure.
+"""A restore point, and its bytes in the store. Pure.
 
 A *restore point* describes the cluster at one moment: its metadata, and for each partition a *trail*, which lists where its
 batches are in the store. Most of a trail is the same from one restore point to the next. So all trails are written now and

@@ -3,7 +3,7 @@
 An *extent* is a run of batches within one object of the store. A *trail* lists a partition's extents in the order of their
 offsets. Each extent is packed into a *row* of fixed size, so a long trail is cheap to keep, compare and store.
 
-Layer 2, pure. Invariant: the extents have no gap or overlap, and the first one begins no later than the trail's
+Pure. Invariant: the extents have no gap or overlap, and the first one begins no later than the trail's
 `needed_from`.
 """
 

@@ -1,1 +1,1 @@
-"""Layer 2: retention and compaction."""
+"""Retention and compaction."""

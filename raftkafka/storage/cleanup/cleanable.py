@@ -1,6 +1,6 @@
 """Selects the part of a log that may be compacted, and measures how dirty it is.
 
-Layer 2, pure. Only closed, synced segments below the high watermark qualify. An uncommitted record may still be
+Pure. Only closed, synced segments below the high watermark qualify. An uncommitted record may still be
 truncated, so it must not supersede a committed one.
 """
 

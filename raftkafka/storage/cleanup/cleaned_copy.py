@@ -1,4 +1,4 @@
-"""Writes the compacted copy of a group of segments, with its indexes, in the steps of `storage.cleanup.swap`. Layer 2."""
+"""Writes the compacted copy of a group of segments, with its indexes, in the steps of `storage.cleanup.swap`."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Tracks transactions during compaction: which records are aborted, and which markers are obsolete.
 
-Layer 2, pure. Corresponds to Kafka's CleanedTransactionMetadata. Invariant (T11): a marker stays as long as the log has
+Pure. Corresponds to Kafka's CleanedTransactionMetadata. Invariant (T11): a marker stays as long as the log has
 a batch of its transaction, even an empty one. Otherwise the next recovery would reopen the transaction.
 """
 

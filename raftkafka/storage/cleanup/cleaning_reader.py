@@ -1,6 +1,6 @@
 """Reads a segment for compaction in steps of bounded size, and decides where each kind of work runs.
 
-Layer 2. Python code in a thread would keep the event loop waiting for the interpreter lock, and would itself wait for
+Python code in a thread would keep the event loop waiting for the interpreter lock, and would itself wait for
 the lock after every call of a codec. So the work per batch runs on the loop in slices. A thread gets only long calls
 that release the lock: the compiled key map, and the codecs for large batches. It sees bytes and the key map, never the
 log or its files, so a cleaning can be abandoned at any time.

@@ -1,6 +1,6 @@
 """Compacts one log, keeping the last record of each key (`cleanup.policy=compact`).
 
-Layer 2. There are two passes, as in Kafka's cleaner. The first finds the last offset of each key in the dirty range.
+There are two passes, as in Kafka's cleaner. The first finds the last offset of each key in the dirty range.
 The second copies each group of segments up to the end of that range without superseded records, and swaps the copy in
 (`storage.cleanup.swap`). `storage.cleanup.cleaning_reader` says which work runs on the event loop and which in a thread.
 

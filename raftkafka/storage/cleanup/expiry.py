@@ -1,6 +1,6 @@
 """Remembers up to where tombstones and markers may have left a log. `storage.replica.catching_up` says why.
 
-Layer 2. Invariant (I3): no tombstone and no marker has expired at or after `Expiry.until`, here or in a replica from
+Invariant (I3): no tombstone and no marker has expired at or after `Expiry.until`, here or in a replica from
 which this log was copied. The offset is the name of an empty file, which needs no block and moves with its folder.
 """
 

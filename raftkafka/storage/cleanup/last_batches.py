@@ -1,6 +1,6 @@
 """Finds the batches that compaction keeps because a producer still depends on them.
 
-Layer 2, pure. Invariant (I8, T12): a scan of the compacted log finds the next sequence and the epoch of every producer
+Pure. Invariant (I8, T12): a scan of the compacted log finds the next sequence and the epoch of every producer
 that has not expired, also after a truncation of what is uncommitted. As in Kafka, nothing stays for an expired producer.
 """
 

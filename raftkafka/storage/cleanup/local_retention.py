@@ -1,6 +1,6 @@
 """The local side of a tiered log: which segments are to be uploaded, and which may leave the disk.
 
-Layer 2. It changes nothing. `state.tier_end` is the offset up to which the object store has the log, as committed in the
+It changes nothing. `state.tier_end` is the offset up to which the object store has the log, as committed in the
 metadata. Invariant (O4): local retention asks for a segment only if it ends by that offset, or its records are deleted.
 """
 

@@ -1,6 +1,6 @@
 """Removes old records from a log by retention and compaction.
 
-Layer 2. Invariants: the log start never goes back (I13). Local retention and a follower give up uploaded records only
+Invariants: the log start never goes back (I13). Local retention and a follower give up uploaded records only
 after the node has found them in its store (O4).
 """
 

@@ -1,6 +1,6 @@
 """Decides which of the oldest segments may be deleted.
 
-Layer 2. Only whole segments below the high watermark are deleted, oldest first. A segment qualifies by age, by
+Only whole segments below the high watermark are deleted, oldest first. A segment qualifies by age, by
 the size of the log, or because the log start has passed it (DeleteRecords). As in Kafka, the log start does not remove
 the active segment, except in a mirror.
 """

@@ -1,6 +1,6 @@
 """Replaces segments with their compacted copy, so that a crash at any step loses nothing.
 
-Layer 2. The names and steps are Kafka's. Changes within a directory become durable in order.
+The names and steps are Kafka's. Changes within a directory become durable in order.
 1. The `.cleaned` files are written and synced. Recovery deletes such files.
 2. They are renamed to `.swap`, the log file last. From then on, recovery completes the swap.
 3. The old segments are removed and the files get their final names, again the log file last.

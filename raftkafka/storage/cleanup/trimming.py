@@ -1,6 +1,6 @@
 """Removes the records below a mirror's log start from the segment that they share with later ones.
 
-Layer 2. The source deletes whole segments, but these need not end where a mirror's do. The first segment is therefore
+The source deletes whole segments, but these need not end where a mirror's do. The first segment is therefore
 copied without the deleted records, in the steps of a compaction. Markers and producers' batch headers stay, so a replay
 of the segment gives the same producer state.
 """

@@ -1,1 +1,1 @@
-"""Layer 2: a log directory, and what it knows of its logs."""
+"""A log directory, and what it knows of its logs."""

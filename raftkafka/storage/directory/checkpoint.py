@@ -1,6 +1,6 @@
 """The checkpoints of a log directory: one offset per partition, in Kafka's text format.
 
-Layer 2. The lines are version 0, the count, then `<topic> <partition> <offset>`. Files are written atomically. A
+The lines are version 0, the count, then `<topic> <partition> <offset>`. Files are written atomically. A
 damaged or missing file reads as empty, because every checkpoint has a fallback: recovery checks the whole log, the high
 watermark is learned again, the log starts at its first segment, and the cleaner rescans all records.
 """

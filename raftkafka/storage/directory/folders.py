@@ -1,4 +1,4 @@
-"""The directory of one partition: its name, its topic id, and how it is set aside or removed. Layer 2.
+"""The directory of one partition: its name, its topic id, and how it is set aside or removed.
 
 Some directories cannot be renamed: a mount point, or one in a lower layer of a container's image. Their files are then
 moved or removed one by one. The segments go before the voids, because the state may still list the log after a crash,

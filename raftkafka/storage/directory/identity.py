@@ -1,4 +1,4 @@
-"""The file `meta.properties`, which names the owner of a log directory. Layer 2.
+"""The file `meta.properties`, which names the owner of a log directory.
 
 Version 2 says that the directory has a state file. That file then holds the identity, and this one repeats it for people
 and tools. Releases that would change the logs without their state refuse version 2.

@@ -1,6 +1,6 @@
 """The inventory of a log directory: the list of logs that it should hold.
 
-Layer 2. A directory listing cannot distinguish a new partition from a lost one, because neither has a directory.
+A directory listing cannot distinguish a new partition from a lost one, because neither has a directory.
 From feature level 14 on, the state file has this list.
 
 The file has a version line, then one line per change. The latest line for a log applies:

@@ -1,6 +1,6 @@
 """A log directory: its owner, whether it was shut down cleanly, and the logs that it holds or has lost.
 
-Layer 2. Invariants:
+Invariants:
 - A directory belongs to one broker of one cluster, and one process uses it.
 - A partition directory carries its topic id, so a recreated topic never uses the log of the old one (KIP-516).
 - The state lists every log that may hold acknowledged records. A log is listed only after its directory is durable, and

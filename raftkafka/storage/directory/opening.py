@@ -1,4 +1,4 @@
-"""Opens the state of a log directory, in whichever form it has. Layer 2.
+"""Opens the state of a log directory, in whichever form it has.
 
 Invariant: nothing is written to a directory of another broker or cluster.
 """

@@ -1,4 +1,4 @@
-"""What a log directory knows of itself and of its logs. Layer 2, pure.
+"""What a log directory knows of itself and of its logs. Pure.
 
 These are the facts by which a start deletes, truncates or exposes records (docs/design/storage.md). The names of the
 fields are part of the stored format.

@@ -1,6 +1,6 @@
 """Keeps the state of a log directory in two copies of one checksummed file, from feature level 14 on.
 
-Layer 2. A change is first made in memory, then appended to both copies, and then synced. Invariants: either copy alone
+A change is first made in memory, then appended to both copies, and then synced. Invariants: either copy alone
 has every synced change, so the loss of one costs nothing. A failed sync is never retried. See docs/design/storage.md.
 """
 

@@ -1,4 +1,4 @@
-"""The bytes of the files `log-state` and `log-state.copy`, and the choice between the two. Layer 2.
+"""The bytes of the files `log-state` and `log-state.copy`, and the choice between the two.
 
 Each line is a CRC32C in eight hexadecimal digits, a space, and the JSON object that the checksum covers:
 

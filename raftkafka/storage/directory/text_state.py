@@ -1,6 +1,6 @@
 """Keeps the state of a log directory that has no state file yet: in `meta.properties`, the inventory and four checkpoints.
 
-Layer 2. That is a new directory, one from below feature level 14, or one whose disk is too full for the state file. These
+That is a new directory, one from below feature level 14, or one whose disk is too full for the state file. These
 files have no checksums. The methods are those of `StateFile`.
 """
 

@@ -1,6 +1,6 @@
 """Topic ids as text, as Kafka writes them into files and shows them in tools.
 
-Layer 2, pure.
+Pure.
 """
 
 from __future__ import annotations

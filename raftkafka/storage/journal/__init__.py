@@ -1,4 +1,4 @@
-"""Layer 2: the write journal, through which one sync makes the small appends of all logs in a directory durable.
+"""The write journal, through which one sync makes the small appends of all logs in a directory durable.
 
 See docs/design/storage.md.
 """

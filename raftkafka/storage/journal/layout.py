@@ -1,4 +1,4 @@
-"""The bytes of the file `write-journal`. Layer 2, pure.
+"""The bytes of the file `write-journal`. Pure.
 
 All numbers are big-endian. The first page has two copies of the *head*, at positions 0 and 2048. *Commits* fill the rest
 as a ring. The file is reused, so it also holds old commits and parts of them.

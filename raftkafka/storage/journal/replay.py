@@ -1,6 +1,6 @@
 """Writes the live entries of a journal back into their segments, after a node has stopped uncleanly.
 
-Layer 2. It runs before a log is recovered, and leaves the log as if its segments had been synced. Invariants: a replay
+It runs before a log is recovered, and leaves the log as if its segments had been synced. Invariants: a replay
 creates no file, so a deleted segment stays deleted. Repeating it changes nothing.
 
 A missing commit is damage if a later one, or the state of the directory, says that it was durable. Otherwise it is torn,

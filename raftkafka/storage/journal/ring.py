@@ -1,6 +1,6 @@
 """The journal of one log directory while the node runs: where the next commit goes, and which commits are live.
 
-Layer 2. Invariants: a live commit is never overwritten, and a commit stays live until a durable head says otherwise.
+Invariants: a live commit is never overwritten, and a commit stays live until a durable head says otherwise.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The file `journal-voids` of a log: the ranges of its segments into which old journal entries must not be replayed.
 
-Layer 2. Invariant: a void is durable before its range is truncated or compacted. A replay therefore never brings back
+Invariant: a void is durable before its range is truncated or compacted. A replay therefore never brings back
 what was removed, and never overwrites what took its place. A log gets a void only if live entries may lie in such a
 range, or may belong to an earlier log of its partition. From feature level 14 on, the state has the voids of every log
 whose end it knows.

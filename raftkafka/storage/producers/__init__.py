@@ -1,1 +1,1 @@
-"""Layer 2: the files that keep a log's producers and aborted transactions."""
+"""The files that keep a log's producers and aborted transactions."""

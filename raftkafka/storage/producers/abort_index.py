@@ -1,6 +1,6 @@
 """Indexes of aborted transactions: `<20-digit offset>.txnindex` beside the segments, in Kafka's format.
 
-Layer 2. A segment with aborted transactions gets this file when it is closed. The index of the active segment is kept
+A segment with aborted transactions gets this file when it is closed. The index of the active segment is kept
 in memory and rebuilt from its batches after an unclean shutdown. Invariant: the file is durable before the next segment
 exists, so every segment that recovery skips has its index on disk. The state of the log has its checksum, and a
 start derives a missing or damaged index from the batches.

@@ -1,6 +1,6 @@
 """Rebuilds the producer table of a log as of an earlier offset, for a truncation that is too deep to undo.
 
-Layer 2. The table starts from the newest checkpoint or snapshot below that offset, and then takes the batch headers in
+The table starts from the newest checkpoint or snapshot below that offset, and then takes the batch headers in
 steps of bounded size. Invariant (T12): the result equals that of a full scan. Nothing here changes the log.
 """
 

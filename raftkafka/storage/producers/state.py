@@ -1,6 +1,6 @@
 """The producer table of one log and its snapshots, `<20-digit offset>.snapshot` beside the segments, in Kafka's format.
 
-Layer 2. A snapshot holds the table as of its offset. One is written when a segment rolls and when the log closes, and
+A snapshot holds the table as of its offset. One is written when a segment rolls and when the log closes, and
 is included in the log's next group sync. A torn snapshot fails its checksum and is skipped. Invariants: snapshots above
 the log end are durably removed before the log grows again. After an unclean shutdown, only snapshots at or below the
 first rescanned segment are used, because a truncation may have outdated later ones.

@@ -1,1 +1,1 @@
-"""Layer 2: finds and verifies batches, by offset and by time."""
+"""Finds and verifies batches, by offset and by time."""

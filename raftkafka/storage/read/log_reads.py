@@ -1,4 +1,4 @@
-"""Reads and searches a log. Layer 2. Invariant: it never serves damaged bytes (I15)."""
+"""Reads and searches a log. Invariant: it never serves damaged bytes (I15)."""
 
 from __future__ import annotations
 

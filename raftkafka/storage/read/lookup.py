@@ -1,6 +1,6 @@
 """Finding one batch in a segment: by offset for a truncation, by timestamp for ListOffsets.
 
-Layer 2. Most searches read little (an index entry, then headers), so they read on the loop. A long one pauses between
+Most searches read little (an index entry, then headers), so they read on the loop. A long one pauses between
 two reads if its caller allows that (`pausing`).
 Invariant (I15): only a wrong checksum or header is damage. Records that cannot be decoded were sent that way.
 """

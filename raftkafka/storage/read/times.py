@@ -1,6 +1,6 @@
 """Finds records by time in a whole log, also where batch headers state a wrong largest timestamp.
 
-Layer 2. Earlier releases stored that field as the producer sent it, and some clients leave it at -1. The time index knows
+Earlier releases stored that field as the producer sent it, and some clients leave it at -1. The time index knows
 only the stated values. So a lookup compares a few headers of a segment with their records. If one is wrong, it also
 searches by the first timestamp of each batch, which assumes that times ascend except within `WINDOW_BYTES`. Reading all
 records would be exact, but would stall the event loop.

@@ -1,1 +1,1 @@
-"""Layer 2: opens a log after a clean or unclean shutdown."""
+"""Opens a log after a clean or unclean shutdown."""

@@ -1,4 +1,4 @@
-"""Lists the segments of a log at a start, and removes the files that nothing needs any more. Layer 2."""
+"""Lists the segments of a log at a start, and removes the files that nothing needs any more."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Recovers a log from its directory and its saved state, after a clean or unclean shutdown (docs/design/storage.md).
 
-Layer 2. Invariants: a synced record is never truncated (I1), and nothing is appended after damage (I15).
+Invariants: a synced record is never truncated (I1), and nothing is appended after damage (I15).
 
 The files must hold every batch from the saved start to the durable end. A bad or missing batch in that range is damage.
 It is kept, the log is marked corrupt from there, and the caller, which knows the other replicas, decides what to do. Bad

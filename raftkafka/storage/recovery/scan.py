@@ -1,6 +1,6 @@
 """Scans an unverified segment: finds the end of its valid batches.
 
-Layer 2. Files are read off the loop, in steps of a few MiB or a few thousand batches.
+Files are read off the loop, in steps of a few MiB or a few thousand batches.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The aborted transactions of one partition, which `read_committed` consumers skip.
 
-Layer 1, pure. Corresponds to Kafka's TransactionIndex. Invariants: the rows derive only from the log's batches and are
+Pure. Corresponds to Kafka's TransactionIndex. Invariants: the rows derive only from the log's batches and are
 in marker order. Duplicate rows are ignored, so the index may be loaded from overlapping files.
 """
 

@@ -1,6 +1,6 @@
 """The followers that are catching up with a leader, and that have missed no tombstone and no marker so far.
 
-Layer 1, pure. Compaction removes tombstones and markers when they have *expired*. A follower that had the records before
+Pure. Compaction removes tombstones and markers when they have *expired*. A follower that had the records before
 one of them, and copies the log after it, would keep a deleted key or an aborted record for good. Invariant (I3): a follower
 continues its log only if nothing has expired at or after its end since it began that log. Otherwise it starts again.
 

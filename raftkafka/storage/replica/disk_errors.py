@@ -1,4 +1,4 @@
-"""What a client is told when the disk of a replica fails. Layer 1, pure.
+"""What a client is told when the disk of a replica fails. Pure.
 
 Invariant: the message has no path of another replica, because the client may have no right to know that topic.
 """

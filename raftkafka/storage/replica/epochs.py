@@ -1,6 +1,6 @@
 """Records which leader epoch wrote which offsets, so that two replicas can find where their logs diverge.
 
-Layer 1, pure. Invariant: epochs and start offsets both rise strictly from entry to entry. Rules: KIP-101 (truncate by
+Pure. Invariant: epochs and start offsets both rise strictly from entry to entry. Rules: KIP-101 (truncate by
 epoch, never to the high watermark), KIP-279 (largest epoch <= the one asked), KIP-320 (end offsets in fetches).
 """
 

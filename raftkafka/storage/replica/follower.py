@@ -1,6 +1,6 @@
 """Decides where a follower truncates or restarts its log.
 
-Layer 1, pure. Invariant I3: a log is truncated only where the leader's epochs prove that it diverges, never to a high
+Pure. Invariant I3: a log is truncated only where the leader's epochs prove that it diverges, never to a high
 watermark. Finding that point may take several fetches, and each truncation moves closer to it (KIP-101, KIP-279).
 Records below the leader's log start need no proof: the leader has deleted them and their epochs, and a follower may drop them.
 """

@@ -1,6 +1,6 @@
 """The leader's view of one partition: how far its followers are, which are in sync, and what is committed.
 
-Layer 1, pure. Invariants kept here:
+Pure. Invariants kept here:
 - I5: the set that the high watermark waits for contains the committed ISR, and the ISR that is proposed but not committed
   yet. So neither an expansion nor a shrink that the controller may or may not have made can lose a committed record.
 - I4: a follower is proposed for the ISR only when it has reached the high watermark and the start of this leader's epoch.

@@ -1,4 +1,4 @@
-"""The partitions that a follower leaves out of its fetches for a while. Layer 1, pure."""
+"""The partitions that a follower leaves out of its fetches for a while. Pure."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """What a partition knows about one idempotent producer, as a value and packed into bytes.
 
-Layer 1, pure. A table keeps its entries packed: each batch then makes one small object, which the collector does not
+Pure. A table keeps its entries packed: each batch then makes one small object, which the collector does not
 track. The packed form never leaves the process.
 """
 

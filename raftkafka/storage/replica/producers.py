@@ -1,6 +1,6 @@
 """Tracks the idempotent producers of a partition: their next sequence numbers and their recent batches.
 
-Layer 1, pure. The rules are Kafka's (ProducerStateManager, ProducerAppendInfo, KIP-98, KIP-360):
+Pure. The rules are Kafka's (ProducerStateManager, ProducerAppendInfo, KIP-98, KIP-360):
 - The table holds the epoch and the last five batches of each producer id.
 - A retry of one of these batches gets the original offset and is not appended.
 - An older epoch is refused. A new epoch begins with sequence 0, and sequences within an epoch have no gaps.

@@ -1,4 +1,4 @@
-"""How much to ask of a source that fails reads which take too long, such as those from tiered storage. Layer 1, pure."""
+"""How much to ask of a source that fails reads which take too long, such as those from tiered storage. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Spreads the regular check of idle partitions over time, so that a fetch does not pay for all of them. Layer 1, pure."""
+"""Spreads the regular check of idle partitions over time, so that a fetch does not pay for all of them. Pure."""
 
 from __future__ import annotations
 

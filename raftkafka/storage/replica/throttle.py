@@ -1,6 +1,6 @@
 """Throttles the replication traffic of listed replicas with a token bucket (KIP-73).
 
-Layer 1, pure. Only replicas that are listed *and* out of sync are throttled, so a throttle never pushes a replica out
+Pure. Only replicas that are listed *and* out of sync are throttled, so a throttle never pushes a replica out
 of the ISR. Times are seconds of one monotonic clock.
 """
 

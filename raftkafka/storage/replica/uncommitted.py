@@ -1,4 +1,4 @@
-"""Counts the appends that wait for followers, so that a leader can gather them into rounds. Layer 1, pure.
+"""Counts the appends that wait for followers, so that a leader can gather them into rounds. Pure.
 
 See docs/design/replication.md.
 """

@@ -1,1 +1,1 @@
-"""Layer 2: the segments of a log and their indexes."""
+"""The segments of a log and their indexes."""

@@ -1,6 +1,6 @@
 """The two sparse indexes of a segment, in Kafka's formats.
 
-Layer 2. An `.index` entry is (relative offset u32, position u32). A `.timeindex` entry is (timestamp i64, relative
+An `.index` entry is (relative offset u32, position u32). A `.timeindex` entry is (timestamp i64, relative
 offset u32). Entries are big-endian and ascending. An index only gives the starting point of a search and has no
 checksum. The caller must compare an entry with the batch it points to, and rebuild the index if they differ. Loading
 checks only the first and last entries.

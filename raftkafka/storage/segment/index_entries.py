@@ -1,6 +1,6 @@
 """The entries of an index, kept in the format of its file so that neither a load nor a roll converts them.
 
-Layer 2. A large file is read in pages on demand: a search touches about ten of them, whatever the size of the index.
+A large file is read in pages on demand: a search touches about ten of them, whatever the size of the index.
 """
 
 from __future__ import annotations

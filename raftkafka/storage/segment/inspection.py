@@ -1,6 +1,6 @@
 """Inspects the files of a segment and reports problems, without opening the log.
 
-Layer 2, pure: the caller reads the files. This module repairs nothing. It checks the checksum and offset of every
+Pure: the caller reads the files. This module repairs nothing. It checks the checksum and offset of every
 batch, and compares every index entry with the batch it points to. It also reads segments that Kafka wrote.
 """
 

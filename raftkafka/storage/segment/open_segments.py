@@ -1,6 +1,6 @@
 """Limits the number of closed segments with an open file, across all logs of a node.
 
-Layer 2, pure. The active segment of a log stays open. Closed segments are opened when they are read, and the least
+Pure. The active segment of a log stays open. Closed segments are opened when they are read, and the least
 recently used one releases its descriptor and indexes.
 """
 

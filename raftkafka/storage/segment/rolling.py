@@ -1,4 +1,4 @@
-"""Decides when the active segment rolls, and how far it can grow until then. Layer 2."""
+"""Decides when the active segment rolls, and how far it can grow until then."""
 
 from __future__ import annotations
 

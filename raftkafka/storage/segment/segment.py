@@ -1,6 +1,6 @@
 """One segment: a run of batches in one file, and its two sparse indexes.
 
-Layer 2. The active segment keeps its indexes in memory and writes them when it is sealed; a sealed one opens its file and
+The active segment keeps its indexes in memory and writes them when it is sealed; a sealed one opens its file and
 reads its indexes on demand. Invariant: `size` is the end of the last whole batch, `next_offset` the offset after it.
 """
 

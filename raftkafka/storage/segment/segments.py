@@ -1,6 +1,6 @@
 """The ordered segments of one log: rolls, syncs, truncates and removes them.
 
-Layer 2. Invariants:
+Invariants:
 - Base offsets increase, and only the last (active) segment grows.
 - A sync covers older segments before newer ones, and the journal takes bytes only after them.
 - A closed segment ends where the next one begins, even after compaction.

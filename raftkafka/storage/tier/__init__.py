@@ -1,1 +1,1 @@
-"""The objects of tiered partitions: their names, their bytes, and the batches in them. Layer 2, pure."""
+"""The objects of tiered partitions: their names, their bytes, and the batches in them. Pure."""

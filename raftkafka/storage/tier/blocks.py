@@ -1,6 +1,6 @@
 """Splits the batches of an upload into blocks, and reads and searches a downloaded block.
 
-Layer 2, pure. A *part* is one object in the store with batches exactly as the log has them. A *block* is a range of whole
+Pure. A *part* is one object in the store with batches exactly as the log has them. A *block* is a range of whole
 batches within a part. It has its own checksum, so a reader downloads one block and not the whole part.
 
 Invariant (O6): a block is served only if its checksum is right, and its batches then pass the same verification as local ones.

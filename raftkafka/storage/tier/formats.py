@@ -1,6 +1,6 @@
 """The contents and the bytes of a tiered partition's manifests, pages and indexes.
 
-Layer 2, pure. A *remote segment* is what one local segment has added to the object store. The *manifest* lists a partition's
+Pure. A *remote segment* is what one local segment has added to the object store. The *manifest* lists a partition's
 remote segments, the older ones through *pages*. A remote segment's *index* lists its *blocks* of batches.
 
 Such an object is *sealed*: `"RKO1" | crc u32 | CBOR`. The CRC32C covers the last part of the object's name and the CBOR, so

@@ -1,4 +1,4 @@
-"""The names of a cluster's objects in the store. Layer 2, pure.
+"""The names of a cluster's objects in the store. Pure.
 
     PREFIX/owner                                       the token of the cluster that owns the prefix
     PREFIX/topics/TOPIC-ID/PARTITION/STEM.manifest     the list of the partition's remote segments and pages

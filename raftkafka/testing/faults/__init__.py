@@ -1,1 +1,1 @@
-"""Layer 6: failed, delayed and held requests, which a test injects between the listeners and the handlers of a node."""
+"""Failed, delayed and held requests, which a test injects between the listeners and the handlers of a node."""

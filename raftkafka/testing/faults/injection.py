@@ -1,4 +1,4 @@
-"""Applies the fault plan to the requests of one node. Layer 6.
+"""Applies the fault plan to the requests of one node.
 
 Invariants: a failed request or row never reaches its handler, unless it only reads. A delay holds back the response and never the
 request, so a connection's requests still take effect in order.

@@ -1,4 +1,4 @@
-"""Finds an API or an error code by any of the names that Kafka's clients use for it. Layer 6."""
+"""Finds an API or an error code by any of the names that Kafka's clients use for it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The faults that a test has asked for. Layer 6. All nodes share one plan, so `times` counts across the cluster."""
+"""The faults that a test has asked for. All nodes share one plan, so `times` counts across the cluster."""
 
 from __future__ import annotations
 

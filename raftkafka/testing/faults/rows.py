@@ -1,4 +1,4 @@
-"""Builds the responses and rows that carry an injected error. Layer 6, pure.
+"""Builds the responses and rows that carry an injected error. Pure.
 
 Many APIs report errors per row: per partition, topic or group of the request. Clients look for the error there, so such
 a request fails row by row.

@@ -1,4 +1,4 @@
-"""Applies `fail` and `hold` to the requests of share sessions. Layer 6.
+"""Applies `fail` and `hold` to the requests of share sessions.
 
 Dropping such a request would break the session's epochs, and removing records from its response would leave them locked.
 So the request reaches its handler, but without the affected partitions. Invariant: a fault acquires no record and applies

@@ -1,1 +1,1 @@
-"""Kafka's own protocol: its frames and layouts, over the same requests and responses as the native protocol. Layer 2."""
+"""Kafka's own protocol: its frames and layouts, over the same requests and responses as the native protocol."""

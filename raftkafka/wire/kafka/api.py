@@ -1,6 +1,6 @@
 """Translates a Kafka request into our request, and our response into Kafka's.
 
-Layer 2. Kafka names topics where our requests use ids, and many of its messages have changed shape between versions.
+Kafka names topics where our requests use ids, and many of its messages have changed shape between versions.
 Where the shapes agree, a layout over our value classes is enough; elsewhere `asks` and `answers` translate.
 """
 

@@ -1,4 +1,4 @@
-"""The APIs that are served to Kafka clients, by their keys. Layer 2.
+"""The APIs that are served to Kafka clients, by their keys.
 
 Not announced: Streams groups, telemetry, and the state of share groups (83 to 87), which only brokers exchange.
 Delegation tokens are announced and refused.

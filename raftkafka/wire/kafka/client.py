@@ -1,6 +1,6 @@
 """The client's side of the APIs that read a cluster: encodes requests and decodes responses, both as dicts.
 
-Layer 2, sans-IO. It uses the broker's layouts, in versions that reach from Kafka 2.4, or from the first release with the API,
+Sans-IO. It uses the broker's layouts, in versions that reach from Kafka 2.4, or from the first release with the API,
 to 4.4. No API that changes a cluster is listed, and Metadata starts at version 4, the first that can turn off automatic topic creation.
 """
 

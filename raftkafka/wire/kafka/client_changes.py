@@ -1,4 +1,4 @@
-"""The client's side of the APIs that change another cluster. Layer 2, sans-IO.
+"""The client's side of the APIs that change another cluster. Sans-IO.
 
 They stand apart from `client`, because links and captures must be unable to write. Only a rollback to Kafka sends them.
 """

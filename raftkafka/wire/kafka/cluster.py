@@ -1,5 +1,5 @@
 """Cluster metadata and client identity: Metadata (3), SaslHandshake (17), InitProducerId (22), SaslAuthenticate (36),
-DescribeQuorum (55), UpdateFeatures (57), DescribeCluster (60), UnregisterBroker (64). Layer 2.
+DescribeQuorum (55), UpdateFeatures (57), DescribeCluster (60), UnregisterBroker (64).
 """
 
 from __future__ import annotations

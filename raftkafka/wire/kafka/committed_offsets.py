@@ -1,4 +1,4 @@
-"""Offsets of consumer groups: OffsetCommit (8), OffsetFetch (9), OffsetDelete (47). Layer 2."""
+"""Offsets of consumer groups: OffsetCommit (8), OffsetFetch (9), OffsetDelete (47)."""
 
 from __future__ import annotations
 

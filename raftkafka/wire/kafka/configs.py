@@ -1,5 +1,5 @@
 """Configs, quotas and disks: DescribeConfigs (32), AlterConfigs (33), DescribeLogDirs (35), IncrementalAlterConfigs (44), DescribeClientQuotas (48),
-AlterClientQuotas (49), ListConfigResources (74). Layer 2."""
+AlterClientQuotas (49), ListConfigResources (74)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The consumer protocol of KIP-848: ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69). Layer 2."""
+"""The consumer protocol of KIP-848: ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69)."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """CreateDelegationToken (38), RenewDelegationToken (39), ExpireDelegationToken (40), DescribeDelegationToken (41).
 
-Layer 2. They are announced and refused, as Apache Kafka does with tokens off. Tools that derive a broker's version from
+They are announced and refused, as Apache Kafka does with tokens off. Tools that derive a broker's version from
 its APIs would otherwise take it for Kafka 1.0.
 """
 

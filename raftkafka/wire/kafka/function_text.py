@@ -1,6 +1,6 @@
 """Collects the lines of a generated function, and compiles them, as `dataclasses` does for `__init__`.
 
-Layer 2. Invariant: the text depends only on layouts. No byte of a message becomes a part of it.
+Invariant: the text depends only on layouts. No byte of a message becomes a part of it.
 """
 
 from __future__ import annotations

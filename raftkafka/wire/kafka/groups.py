@@ -1,5 +1,5 @@
 """Consumer groups: FindCoordinator (10), JoinGroup (11), Heartbeat (12), LeaveGroup (13), SyncGroup (14), DescribeGroups (15), ListGroups (16),
-DeleteGroups (42). Layer 2."""
+DeleteGroups (42)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A decoded Kafka request, with the details that are needed to encode its response. Layer 2."""
+"""A decoded Kafka request, with the details that are needed to encode its response."""
 
 from __future__ import annotations
 

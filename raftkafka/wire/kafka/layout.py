@@ -1,6 +1,6 @@
 """Layouts of Kafka's structures: their fields with types and version ranges. `readers` and `writers` derive the codecs.
 
-Layer 2. A field is declared once for both directions, under the attribute name of our value class. That class may have
+A field is declared once for both directions, under the attribute name of our value class. That class may have
 more or fewer fields than Kafka's structure: extra fields are ignored, and missing ones get defaults.
 """
 

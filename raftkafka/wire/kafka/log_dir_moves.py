@@ -1,4 +1,4 @@
-"""AlterReplicaLogDirs (34), which assigns replicas to log directories (KIP-113). Layer 2.
+"""AlterReplicaLogDirs (34), which assigns replicas to log directories (KIP-113).
 
 A broker does not move replicas between its directories, so the request changes nothing and is answered from
 DescribeLogDirs. It succeeds for a replica that is already in the requested directory, which lets a tool apply a plan

@@ -1,4 +1,4 @@
-"""Notes whether a request names a topic that this node does not know. Layer 2."""
+"""Notes whether a request names a topic that this node does not know."""
 
 from __future__ import annotations
 

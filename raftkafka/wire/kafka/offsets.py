@@ -1,4 +1,4 @@
-"""Offset requests to partition leaders: ListOffsets (2), DeleteRecords (21), OffsetForLeaderEpoch (23). Layer 2."""
+"""Offset requests to partition leaders: ListOffsets (2), DeleteRecords (21), OffsetForLeaderEpoch (23)."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Derives from a layout one function that reads a whole message (docs/design/protocols.md).
 
-Layer 2, sans-IO. The function unpacks neighbouring numbers together, and reads the usual lengths itself. It leaves every
+Sans-IO. The function unpacks neighbouring numbers together, and reads the usual lengths itself. It leaves every
 other length to the `Reader`, which thus keeps the rules for null, for limits and for malformed bytes.
 
 Invariants: the function raises only ProtocolError. It has a yield point after every few rows, at any depth.

@@ -1,6 +1,6 @@
 """The fields of a Produce response that name the bad records of a batch (KIP-467), from version 8.
 
-Layer 2. The messages are Kafka's, because applications and Kafka's tests match them.
+The messages are Kafka's, because applications and Kafka's tests match them.
 """
 
 from __future__ import annotations

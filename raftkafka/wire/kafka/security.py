@@ -1,5 +1,4 @@
-"""Users and their rights: DescribeAcls (29), CreateAcls (30), DeleteAcls (31), DescribeUserScramCredentials (50), AlterUserScramCredentials (51).
-Layer 2."""
+"""Users and their rights: DescribeAcls (29), CreateAcls (30), DeleteAcls (31), DescribeUserScramCredentials (50), AlterUserScramCredentials (51)."""
 
 from __future__ import annotations
 

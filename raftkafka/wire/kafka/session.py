@@ -1,6 +1,6 @@
 """The broker's side of a Kafka connection: decodes bytes into requests and encodes responses.
 
-Layer 2, sans-IO. Invariants: every length is checked before use; `receive` raises only ProtocolError; records remain
+Sans-IO. Invariants: every length is checked before use; `receive` raises only ProtocolError; records remain
 views of the receive buffer. The session raises ProtocolError where Apache Kafka closes the connection, because the
 protocol has no response for those cases.
 """

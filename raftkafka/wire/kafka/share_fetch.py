@@ -1,6 +1,6 @@
 """ShareFetch (78) and ShareAcknowledge (79), versions 1 and 2. The codecs are written by hand because this is a hot path.
 
-Layer 2. Records are passed on unchanged, in the buffers that they were read into.
+Records are passed on unchanged, in the buffers that they were read into.
 """
 
 from __future__ import annotations

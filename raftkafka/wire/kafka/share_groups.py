@@ -1,5 +1,5 @@
 """The requests to the coordinator of a share group (KIP-932): ShareGroupHeartbeat (76), ShareGroupDescribe (77), and
-DescribeShareGroupOffsets, AlterShareGroupOffsets and DeleteShareGroupOffsets (90 to 92). Layer 2.
+DescribeShareGroupOffsets, AlterShareGroupOffsets and DeleteShareGroupOffsets (90 to 92).
 """
 
 from __future__ import annotations

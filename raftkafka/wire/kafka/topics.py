@@ -1,5 +1,5 @@
 """Topics and their partitions, for administrators: CreateTopics (19), DeleteTopics (20), CreatePartitions (37), ElectLeaders (43),
-AlterPartitionReassignments (45), ListPartitionReassignments (46), DescribeTopicPartitions (75). Layer 2."""
+AlterPartitionReassignments (45), ListPartitionReassignments (46), DescribeTopicPartitions (75)."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 """Transactions for operators: WriteTxnMarkers (27), DescribeProducers (61), DescribeTransactions (65), ListTransactions
-(66). Layer 2.
+(66).
 
 Apache Kafka used version 0 of WriteTxnMarkers only between brokers.
 """

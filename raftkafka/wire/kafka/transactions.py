@@ -1,4 +1,4 @@
-"""Transactions: AddPartitionsToTxn (24), AddOffsetsToTxn (25), EndTxn (26), TxnOffsetCommit (28). Layer 2.
+"""Transactions: AddPartitionsToTxn (24), AddOffsetsToTxn (25), EndTxn (26), TxnOffsetCommit (28).
 
 Version 4 of AddPartitionsToTxn is for brokers, and not announced. Version 5 of EndTxn and TxnOffsetCommit is for clients that have read
 `transaction.version` 2 among the features of the cluster.

@@ -1,6 +1,6 @@
 """Derives from a layout one function that writes a whole message (docs/design/protocols.md).
 
-Layer 2, sans-IO. The function packs neighbouring numbers together, and writes short lengths itself. It leaves null and long
+Sans-IO. The function packs neighbouring numbers together, and writes short lengths itself. It leaves null and long
 values to the `Writer`. A structure's value is of its class, a dict, or any object with such attributes: an error response is a
 dict even if normal responses are value classes.
 

@@ -1,6 +1,6 @@
 """The codecs of all APIs: derived from the classes of their messages, or written by hand where speed or records demand it.
 
-Layer 2. A codec is made when it is first used: a command that lists topics does not pay for 45 APIs.
+A codec is made when it is first used: a command that lists topics does not pay for 45 APIs.
 """
 
 from __future__ import annotations

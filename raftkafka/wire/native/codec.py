@@ -1,6 +1,6 @@
 """How the bodies of one API become values, and back.
 
-Layer 2. A body is the fifth field of a request header, or the second of a response header; `records` are the raw bytes
+A body is the fifth field of a request header, or the second of a response header; `records` are the raw bytes
 after the header, which only Produce, Fetch, ShareFetch and the requests of the schema registry have.
 """
 

@@ -1,4 +1,4 @@
-"""DescribeConfigs (32): the response is written by hand, because thousands of topics share the same configs. Layer 2."""
+"""DescribeConfigs (32): the response is written by hand, because thousands of topics share the same configs."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Puts a request or a response into an Envelope (58), and takes it out again.
 
-Layer 2. Implements `ports.envelopes.Envelopes`.
+Implements `ports.envelopes.Envelopes`.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Fetch (1): the response is written out by hand, because every batch that is read passes here.
 
-Layer 2. The records of all partitions follow the response's header in the order of its partitions, as views, never copied.
+The records of all partitions follow the response's header in the order of its partitions, as views, never copied.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The usual forms of Fetch in fixed width: the request of a follower in a session, and a response without errors.
 
-Layer 2. Every replicated batch costs one row of each. Each function returns None for any other form, which then takes
+Every replicated batch costs one row of each. Each function returns None for any other form, which then takes
 the general codec in `wire.native.fetch`. Invariant: both codecs give equal values.
 """
 

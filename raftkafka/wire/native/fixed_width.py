@@ -1,6 +1,6 @@
 """Messages in which every integer has its full width, so that `struct` reads and writes them. They are valid CBOR.
 
-Layer 2. Such a message is a head, any number of rows and a tail. Its constant bytes are set and checked all at once, by
+Such a message is a head, any number of rows and a tail. Its constant bytes are set and checked all at once, by
 treating the message as one large integer. Invariant: `unpack` accepts only bytes that CBOR decodes to the same values.
 """
 

@@ -1,6 +1,6 @@
 """Metadata (3): the response is written and read by hand, because it may describe tens of thousands of partitions.
 
-Layer 2. A broker reuses a description until it changes, and the description keeps its encoding. Within a topic, many partitions share all fields after their number.
+A broker reuses a description until it changes, and the description keeps its encoding. Within a topic, many partitions share all fields after their number.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Produce (0): written out by hand, because every batch passes here.
 
-Layer 2. Request body `[acks, timeout_ms, partitions]`, a partition being `[topic_id, partition, leader_epoch, bytes]`. Requests of transactional
+Request body `[acks, timeout_ms, partitions]`, a partition being `[topic_id, partition, leader_epoch, bytes]`. Requests of transactional
 producers have their transactional id as a fourth field.
 """
 

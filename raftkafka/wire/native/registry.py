@@ -1,4 +1,4 @@
-"""AskRegistry and SyncSchemas. Layer 2.
+"""AskRegistry and SyncSchemas.
 
 Their requests may exceed the limit of a header, so the bytes of a body, and of keys and values, follow it as records do.
 """

@@ -1,4 +1,4 @@
-"""ShareFetch (78): the records of the response follow its header, as those of Fetch do. Layer 2."""
+"""ShareFetch (78): the records of the response follow its header, as those of Fetch do."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Responses whose arrays are encoded once for all the responses that hold them (`model.shared`). Layer 2."""
+"""Responses whose arrays are encoded once for all the responses that hold them (`model.shared`)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The supported APIs and versions, as ApiVersions reports them. Layer 2."""
+"""The supported APIs and versions, as ApiVersions reports them."""
 
 from __future__ import annotations
 

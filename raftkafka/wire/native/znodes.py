@@ -1,7 +1,4 @@
-"""ChangeZnodes (10003): a change uses ZooKeeper's encoding, with its opcode in the header and its record after it.
-
-Layer 2.
-"""
+"""ChangeZnodes (10003): a change uses ZooKeeper's encoding, with its opcode in the header and its record after it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Operations that change the tree: create in its four forms, delete, setData, setACL, check. Layer 2."""
+"""Operations that change the tree: create in its four forms, delete, setData, setACL, check."""
 
 from __future__ import annotations
 

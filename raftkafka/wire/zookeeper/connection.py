@@ -1,4 +1,4 @@
-"""Operations about the connection: ping, closeSession, auth, whoAmI, sasl, reconfig. Layer 2."""
+"""Operations about the connection: ping, closeSession, auth, whoAmI, sasl, reconfig."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Four-letter words: what an operator may send in place of a first frame (`FourLetterCommands`). Layer 2.
+"""Four-letter words: what an operator may send in place of a first frame (`FourLetterCommands`).
 
 Read as a frame length, each word exceeds 1.6 GB, so no valid frame can be mistaken for one.
 """

@@ -1,7 +1,7 @@
 """Jute, the encoding of ZooKeeper's records: big-endian numbers, byte strings with an int32 length, vectors with a
 count.
 
-Layer 2. Invariants: nothing is read beyond the record; every length and count is checked against the remaining bytes; a
+Invariants: nothing is read beyond the record; every length and count is checked against the remaining bytes; a
 Reader raises only MarshallingError. Length -1 is null. A null string reads as "", since no caller needs the difference.
 A null buffer reads as None, since node data may be null or empty.
 """

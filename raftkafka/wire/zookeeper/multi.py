@@ -1,6 +1,6 @@
 """multi and multiRead: several operations, each with its own header, followed by an end marker.
 
-Layer 2. Invariant: the two kinds do not mix.
+Invariant: the two kinds do not mix.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Opcodes (`ZooDefs.OpCode`) and reserved xids (`ClientCnxn`). Layer 2."""
+"""Opcodes (`ZooDefs.OpCode`) and reserved xids (`ClientCnxn`)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The table of operations. Layer 2."""
+"""The table of operations."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Read operations: exists, getData, getChildren in both forms, getACL, getEphemerals, getAllChildrenNumber, sync.
-
-Layer 2.
-"""
+"""Read operations: exists, getData, getChildren in both forms, getACL, getEphemerals, getAllChildrenNumber, sync."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Shared records: Stat, access control lists, connect requests and responses, events. Layer 2."""
+"""Shared records: Stat, access control lists, connect requests and responses, events."""
 
 from __future__ import annotations
 

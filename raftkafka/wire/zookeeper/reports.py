@@ -1,6 +1,6 @@
 """The answers to four-letter words, as ZooKeeper 3.8 writes them: pure functions of the server status.
 
-Layer 2. Clients read some of them: kazoo the version in `envi`, zktop `stat`, exporters `mntr`.
+Clients read some of them: kazoo the version in `envi`, zktop `stat`, exporters `mntr`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The row type of the operation table. Layer 2."""
+"""The row type of the operation table."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Both ends of a connection of ZooKeeper's protocol, without a socket: bytes in, values out, and back.
 
-Layer 2, sans-IO. A connection opens with a four-letter word or a connect request, followed by requests. Invariants:
+Sans-IO. A connection opens with a four-letter word or a connect request, followed by requests. Invariants:
 every length is checked against a limit before use; `receive` raises only ProtocolError; every complete frame gets a
 reply, which is MARSHALLINGERROR if it is malformed and UNIMPLEMENTED for an unknown operation.
 """

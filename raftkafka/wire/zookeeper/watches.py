@@ -1,4 +1,4 @@
-"""Operations about watches: setWatches in both forms, addWatch, checkWatches, removeWatches. Layer 2."""
+"""Operations about watches: setWatches in both forms, addWatch, checkWatches, removeWatches."""
 
 from __future__ import annotations
 

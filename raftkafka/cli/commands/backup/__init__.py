@@ -1,4 +1,4 @@
-"""`rk backup`: inspect the continuous backup, and restore from it. Layer 5."""
+"""`rk backup`: inspect the continuous backup, and restore from it."""
 
 from raftkafka.cli.commands.backup.command import backup
 

@@ -1,4 +1,4 @@
-"""The subcommands of `rk backup`. Layer 5.
+"""The subcommands of `rk backup`.
 
 The controller does all the work, so each command sends requests and prints the responses. A "point" in the
 output is a restore point: one moment to which a backup can bring the cluster back.

@@ -1,4 +1,4 @@
-"""Asks on a terminal before a restore brings back users and ACLs. Layer 5.
+"""Asks on a terminal before a restore brings back users and ACLs.
 
 Invariant: a command without a terminal is never asked. On a terminal, only a plan whose users and ACLs the operator has
 accepted is carried out.

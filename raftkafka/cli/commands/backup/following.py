@@ -1,4 +1,4 @@
-"""Follows a running restore on the terminal: a live line with its progress, and a line for each lasting problem. Layer 5."""
+"""Follows a running restore on the terminal: a live line with its progress, and a line for each lasting problem."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk backup now`: has the cluster save a restore point ahead of its time. Layer 5."""
+"""`rk backup now`: has the cluster save a restore point ahead of its time."""
 
 from __future__ import annotations
 

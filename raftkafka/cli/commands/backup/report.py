@@ -1,4 +1,4 @@
-"""What `rk backup` prints. The JSON has the fields of the responses (docs/reference/cli-json.md). Layer 5."""
+"""What `rk backup` prints. The JSON has the fields of the responses (docs/reference/cli-json.md)."""
 
 from __future__ import annotations
 

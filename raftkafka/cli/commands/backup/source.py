@@ -1,6 +1,6 @@
 """The options of `rk backup` that say where a backup is: --from, --from-config and --cluster.
 
-Layer 5. Files are read on this machine, so a request carries their contents and refers to none.
+Files are read on this machine, so a request carries their contents and refers to none.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""`rk bench`. Layer 5."""
+"""`rk bench`."""
 
 from raftkafka.cli.commands.bench.command import bench
 

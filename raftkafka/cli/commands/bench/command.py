@@ -1,4 +1,4 @@
-"""`rk bench`: throughput and latency of a cluster, measured from one client process. Layer 5."""
+"""`rk bench`: throughput and latency of a cluster, measured from one client process."""
 
 from __future__ import annotations
 

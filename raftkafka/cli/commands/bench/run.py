@@ -1,4 +1,4 @@
-"""The measurements of `rk bench`: one client process against a running cluster. Layer 5.
+"""The measurements of `rk bench`: one client process against a running cluster.
 
 The latency test sends on a fixed schedule, so a pause counts for every record that it delays (no coordinated omission).
 """

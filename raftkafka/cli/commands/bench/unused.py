@@ -1,4 +1,4 @@
-"""Keeps the test records of `rk bench` out of topics that applications use. Layer 5."""
+"""Keeps the test records of `rk bench` out of topics that applications use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk broker`. Layer 5."""
+"""`rk broker`."""
 
 from raftkafka.cli.commands.broker.command import broker
 

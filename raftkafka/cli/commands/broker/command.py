@@ -1,4 +1,4 @@
-"""`rk broker`: one node from a `server.properties`, in the foreground, as systemd runs it. Layer 5."""
+"""`rk broker`: one node from a `server.properties`, in the foreground, as systemd runs it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Stops a child process when its parent exits, even if the parent is killed with SIGKILL. Layer 5."""
+"""Stops a child process when its parent exits, even if the parent is killed with SIGKILL."""
 
 from __future__ import annotations
 

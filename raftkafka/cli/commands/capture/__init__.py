@@ -1,4 +1,4 @@
-"""`rk capture`. Layer 5."""
+"""`rk capture`."""
 
 from raftkafka.cli.commands.capture.command import capture
 

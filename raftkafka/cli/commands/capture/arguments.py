@@ -1,4 +1,4 @@
-"""Parses the options of `rk capture` that select and mask records. Layer 5. Every function raises `click.UsageError`."""
+"""Parses the options of `rk capture` that select and mask records. Every function raises `click.UsageError`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk capture`: save a slice of any Kafka cluster to a file. Layer 5."""
+"""`rk capture`: save a slice of any Kafka cluster to a file."""
 
 from __future__ import annotations
 

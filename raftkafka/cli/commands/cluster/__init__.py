@@ -1,4 +1,4 @@
-"""`rk cluster`. Layer 5."""
+"""`rk cluster`."""
 
 from raftkafka.cli.commands.cluster.command import cluster
 

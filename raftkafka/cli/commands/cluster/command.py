@@ -1,4 +1,4 @@
-"""`rk cluster`: status, leader elections, Raft voters and the feature level. Layer 5.
+"""`rk cluster`: status, leader elections, Raft voters and the feature level.
 
 `upkeep` and `risks` have the other commands.
 """

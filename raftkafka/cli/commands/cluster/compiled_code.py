@@ -1,4 +1,4 @@
-"""What `rk cluster status` says about compiled code. Layer 5."""
+"""What `rk cluster status` says about compiled code."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What `rk cluster status` shows of a cluster that awaits its migration, and so can describe no partition. Layer 5."""
+"""What `rk cluster status` shows of a cluster that awaits its migration, and so can describe no partition."""
 
 from __future__ import annotations
 

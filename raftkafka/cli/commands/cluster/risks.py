@@ -1,4 +1,4 @@
-"""`rk cluster may-stop` and `replicate`, and the risks in `rk cluster status`. Layer 5."""
+"""`rk cluster may-stop` and `replicate`, and the risks in `rk cluster status`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk cluster take-over-store`: makes a running cluster the owner of its objects. Layer 5.
+"""`rk cluster take-over-store`: makes a running cluster the owner of its objects.
 
 The controller does the work, and checks that no other owner is running. This command finds the token, says what will happen,
 gives the order and follows it, as `model/takeover.py` describes. Invariant: it withdraws an order that has failed.

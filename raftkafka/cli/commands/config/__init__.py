@@ -1,4 +1,4 @@
-"""`rk config`. Layer 5."""
+"""`rk config`."""
 
 from raftkafka.cli.commands.config.command import config
 

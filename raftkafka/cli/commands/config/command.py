@@ -1,4 +1,4 @@
-"""`rk config`: topic, group and broker configs, and client quotas. Layer 5."""
+"""`rk config`: topic, group and broker configs, and client quotas."""
 
 from __future__ import annotations
 

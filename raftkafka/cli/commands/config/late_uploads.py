@@ -1,4 +1,4 @@
-"""Warns if a change of `rk config` leaves a tiered topic without uploads. Layer 5."""
+"""Warns if a change of `rk config` leaves a tiered topic without uploads."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Parses the target and the changes of `rk config`. Layer 5."""
+"""Parses the target and the changes of `rk config`."""
 
 from __future__ import annotations
 

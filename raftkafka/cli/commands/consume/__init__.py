@@ -1,4 +1,4 @@
-"""`rk consume`. Layer 5."""
+"""`rk consume`."""
 
 from raftkafka.cli.commands.consume.command import consume
 

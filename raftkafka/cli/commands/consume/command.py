@@ -1,4 +1,4 @@
-"""`rk consume`: records of a topic, as lines. Layer 5."""
+"""`rk consume`: records of a topic, as lines."""
 
 from __future__ import annotations
 

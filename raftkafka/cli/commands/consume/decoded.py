@@ -1,4 +1,4 @@
-"""The output of `rk consume --decode`, documented in docs/reference/cli.md. Layer 5."""
+"""The output of `rk consume --decode`, documented in docs/reference/cli.md."""
 
 from __future__ import annotations
 

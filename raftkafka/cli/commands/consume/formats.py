@@ -1,4 +1,4 @@
-"""The output formats of `rk consume`, documented in docs/reference/cli.md. Layer 5, pure."""
+"""The output formats of `rk consume`, documented in docs/reference/cli.md. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk consume --group`: prints the records of this member's partitions. Layer 5.
+"""`rk consume --group`: prints the records of this member's partitions.
 
 A record counts as read once it is written. After a failed or interrupted write, the next member reads the batch again.
 """

@@ -1,4 +1,4 @@
-"""The committed records that an open transaction hides from `rk consume --until-end`. Layer 5.
+"""The committed records that an open transaction hides from `rk consume --until-end`.
 
 With `read_committed`, a partition ends at its first open transaction. A copy or a count that stopped there would lack
 the records that other producers have written since.

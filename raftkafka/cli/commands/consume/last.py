@@ -1,4 +1,4 @@
-"""Finds the records of `rk consume --last`. Layer 5.
+"""Finds the records of `rk consume --last`.
 
 Invariant: the result holds a suffix of each partition, in offset order. Timestamps only decide between partitions.
 """

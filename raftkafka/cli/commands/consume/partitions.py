@@ -1,4 +1,4 @@
-"""`rk consume` without a group: one consumer reads all partitions, with one write per response. Layer 5.
+"""`rk consume` without a group: one consumer reads all partitions, with one write per response.
 
 Values are read a batch at a time, at a tenth of the cost of single records. Every other output needs whole records.
 """

@@ -1,4 +1,4 @@
-"""The times that `rk consume` takes. Layer 5."""
+"""The times that `rk consume` takes."""
 
 from __future__ import annotations
 

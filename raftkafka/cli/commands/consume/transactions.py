@@ -1,4 +1,4 @@
-"""A consumer whose aborted and open records say that they are. Layer 5."""
+"""A consumer whose aborted and open records say that they are."""
 
 from __future__ import annotations
 

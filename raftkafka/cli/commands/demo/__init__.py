@@ -1,4 +1,4 @@
-"""`rk demo`. Layer 5."""
+"""`rk demo`."""
 
 from raftkafka.cli.commands.demo.command import demo
 

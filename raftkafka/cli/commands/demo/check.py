@@ -1,4 +1,4 @@
-"""Compares the demo's input with its output. Layer 5, pure.
+"""Compares the demo's input with its output. Pure.
 
 Without idempotence, a lost acknowledgement can leave a line in the log twice. The check therefore uses the acknowledged
 offsets: each must hold the line that was sent, in order. Other lines count as extra copies. As a check independent of

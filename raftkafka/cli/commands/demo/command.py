@@ -1,4 +1,4 @@
-"""`rk demo`: three nodes, a real log, one crash, and a comparison of what went in with what came out. Layer 5."""
+"""`rk demo`: three nodes, a real log, one crash, and a comparison of what went in with what came out."""
 
 from __future__ import annotations
 

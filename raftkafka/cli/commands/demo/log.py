@@ -1,4 +1,4 @@
-"""Chooses the demo's input: the largest log file on this machine. Layer 5."""
+"""Chooses the demo's input: the largest log file on this machine."""
 
 from __future__ import annotations
 

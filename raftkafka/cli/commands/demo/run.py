@@ -1,4 +1,4 @@
-"""Runs the demo through the same commands that a user would type. Layer 5."""
+"""Runs the demo through the same commands that a user would type."""
 
 from __future__ import annotations
 

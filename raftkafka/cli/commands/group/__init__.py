@@ -1,4 +1,4 @@
-"""`rk group`. Layer 5."""
+"""`rk group`."""
 
 from raftkafka.cli.commands.group.command import group
 

@@ -1,4 +1,4 @@
-"""`rk group`: list, describe, delete, delete-offsets, reset-offsets, remove-members, dead-letters, redrive. Layer 5."""
+"""`rk group`: list, describe, delete, delete-offsets, reset-offsets, remove-members, dead-letters, redrive."""
 
 from __future__ import annotations
 

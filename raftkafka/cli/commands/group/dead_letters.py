@@ -1,4 +1,4 @@
-"""`rk group dead-letters`: list a share group's dead letters, with their errors. Layer 5."""
+"""`rk group dead-letters`: list a share group's dead letters, with their errors."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk group delete` and `delete-offsets`. Layer 5."""
+"""`rk group delete` and `delete-offsets`."""
 
 from __future__ import annotations
 

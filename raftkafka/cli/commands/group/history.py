@@ -1,4 +1,4 @@
-"""Formats the history of a group as text. Layer 5, pure."""
+"""Formats the history of a group as text. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Why a classic group or a consumer group lags: the part of `rk why group` that share groups lack. Layer 5."""
+"""Why a classic group or a consumer group lags: the part of `rk why group` that share groups lack."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk group redrive`: send a share group's dead letters back. Layer 5."""
+"""`rk group redrive`: send a share group's dead letters back."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The output of `rk group describe`: partitions with lag, members, and state. Layer 5.
+"""The output of `rk group describe`: partitions with lag, members, and state.
 
 The columns match `kafka-consumer-groups --describe`. The columns of other types appear only if a group has one,
 so scripts that read the tables of classic groups are not affected.

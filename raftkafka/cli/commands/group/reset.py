@@ -1,4 +1,4 @@
-"""`rk group reset-offsets`: make a group reread or skip records. Layer 5."""
+"""`rk group reset-offsets`: make a group reread or skip records."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Why the records of a share group wait or are lost: the part of `rk why group` that only such a group has. Layer 5."""
+"""Why the records of a share group wait or are lost: the part of `rk why group` that only such a group has."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Sentences about the records that a share group has lost, and about its oldest waiting one. Layer 5."""
+"""Sentences about the records that a share group has lost, and about its oldest waiting one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The members and the total lag of each group, for `rk group list`. Layer 5.
+"""The members and the total lag of each group, for `rk group list`.
 
 Invariant: a figure that is hidden or late is unknown. It fails nothing, and hides no other group's figures.
 """

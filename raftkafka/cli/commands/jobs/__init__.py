@@ -1,4 +1,4 @@
-"""`rk jobs`. Layer 5."""
+"""`rk jobs`."""
 
 from raftkafka.cli.commands.jobs.command import jobs
 

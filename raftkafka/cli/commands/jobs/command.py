@@ -1,4 +1,4 @@
-"""`rk jobs`: list, show, retry, cancel. Layer 5."""
+"""`rk jobs`: list, show, retry, cancel."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Jobs as tables, lines and JSON. Layer 5, pure."""
+"""Jobs as tables, lines and JSON. Pure."""
 
 from __future__ import annotations
 

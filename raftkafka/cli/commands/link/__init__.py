@@ -1,4 +1,4 @@
-"""`rk link`: make this cluster follow another one, and take over from it. Layer 5."""
+"""`rk link`: make this cluster follow another one, and take over from it."""
 
 from raftkafka.cli.commands.link.command import link
 

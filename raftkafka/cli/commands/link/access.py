@@ -1,4 +1,4 @@
-"""Resolves a client's properties into the access that a link stores. Layer 5.
+"""Resolves a client's properties into the access that a link stores.
 
 Stores, JAAS files and placeholders are read on this machine, so the result refers to no file.
 """

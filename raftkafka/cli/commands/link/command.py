@@ -1,4 +1,4 @@
-"""The subcommands of `rk link`. Layer 5.
+"""The subcommands of `rk link`.
 
 Writers are stopped while `promote` runs, so this module imports only what every subcommand needs.
 """

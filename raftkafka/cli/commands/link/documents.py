@@ -1,4 +1,4 @@
-"""The JSON of `rk link`, as docs/reference/cli-json.md describes it. An unknown number is null. Layer 5, pure."""
+"""The JSON of `rk link`, as docs/reference/cli-json.md describes it. An unknown number is null. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tells what `rk link delete` would lose, for its question. Layer 5."""
+"""Tells what `rk link delete` would lose, for its question."""
 
 from __future__ import annotations
 

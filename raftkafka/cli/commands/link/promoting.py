@@ -1,4 +1,4 @@
-"""What `rk link promote` says while it waits, and when it ends. Layer 5."""
+"""What `rk link promote` says while it waits, and when it ends."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What `rk link` prints for people. Layer 5."""
+"""What `rk link` prints for people."""
 
 from __future__ import annotations
 

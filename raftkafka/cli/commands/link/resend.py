@@ -1,4 +1,4 @@
-"""`rk link resend`. Layer 5."""
+"""`rk link resend`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One run of `rk link resend`. Layer 5.
+"""One run of `rk link resend`.
 
 Invariant: the whole file is checked before the first record is sent, because a second run would repeat that record.
 """

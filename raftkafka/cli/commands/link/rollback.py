@@ -1,4 +1,4 @@
-"""`rk link prepare-rollback` and `rk link finish-rollback`: the way back to Kafka, around MirrorMaker 2. Layer 5."""
+"""`rk link prepare-rollback` and `rk link finish-rollback`: the way back to Kafka, around MirrorMaker 2."""
 
 from __future__ import annotations
 

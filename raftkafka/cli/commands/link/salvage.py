@@ -1,4 +1,4 @@
-"""`rk link salvage`. Layer 5."""
+"""`rk link salvage`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One run of `rk link salvage`. Layer 5. A partition that cannot be read does not keep the others from being saved."""
+"""One run of `rk link salvage`. A partition that cannot be read does not keep the others from being saved."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The options that describe the source of a link and what is copied from it. Layer 5."""
+"""The options that describe the source of a link and what is copied from it."""
 
 from __future__ import annotations
 

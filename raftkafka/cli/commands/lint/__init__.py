@@ -1,4 +1,4 @@
-"""`rk lint`. Layer 5."""
+"""`rk lint`."""
 
 from raftkafka.cli.commands.lint.command import lint
 

@@ -1,4 +1,4 @@
-"""The part of `rk lint` that checks stored ACLs and quotas, and `super.users`. Layer 5.
+"""The part of `rk lint` that checks stored ACLs and quotas, and `super.users`.
 
 It reads the metadata from the directories that a settings file names. It takes no lock and writes nothing, so the node
 may be running, also in an earlier release.

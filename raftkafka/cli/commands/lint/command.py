@@ -1,4 +1,4 @@
-"""`rk lint`: checks `server.properties` files, including Kafka's, and converts them for raftkafka. Layer 5."""
+"""`rk lint`: checks `server.properties` files, including Kafka's, and converts them for raftkafka."""
 
 from __future__ import annotations
 

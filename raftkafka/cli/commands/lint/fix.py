@@ -1,4 +1,4 @@
-"""`rk lint --fix`: explains and writes the changes that a cluster's files need. Layer 5.
+"""`rk lint --fix`: explains and writes the changes that a cluster's files need.
 
 Invariant: either all files are written or none, and none while an error or an open question remains. The old content is
 saved to disk before a file changes.

@@ -1,4 +1,4 @@
-"""The part of `rk lint` that opens keystores, truststores and the key sets of token issuers. Layer 5.
+"""The part of `rk lint` that opens keystores, truststores and the key sets of token issuers.
 
 Nothing here is an error: the node may run on another machine, which has other files under the same paths. No URL is
 fetched.

@@ -1,4 +1,4 @@
-"""`rk log`. Layer 5."""
+"""`rk log`."""
 
 from raftkafka.cli.commands.log.command import log
 

@@ -1,4 +1,4 @@
-"""`rk log`: dump, verify and repair segment files, replay a write journal, and import Kafka's segments. Layer 5.
+"""`rk log`: dump, verify and repair segment files, replay a write journal, and import Kafka's segments.
 
 Only `adopt`, `repair` and `replay` write files, and their node must be stopped. The active segment of a running node may end in the middle of
 a batch.

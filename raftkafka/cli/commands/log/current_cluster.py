@@ -1,4 +1,4 @@
-"""The client with which `rk log repair` asks the other nodes. Layer 5.
+"""The client with which `rk log repair` asks the other nodes.
 
 The command runs as the node's user, who may be unable to read the operator's client settings. So no file is read unless
 the cluster has to be asked.

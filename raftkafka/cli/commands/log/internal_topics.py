@@ -1,4 +1,4 @@
-"""Has a running cluster create the internal topics into which Kafka's logs are imported. Layer 5.
+"""Has a running cluster create the internal topics into which Kafka's logs are imported.
 
 Invariant: a topic is created only with Kafka's partition count. The count decides which partition holds a group or a
 transactional id, and cannot be corrected later.

@@ -1,4 +1,4 @@
-"""`rk produce`. Layer 5."""
+"""`rk produce`."""
 
 from raftkafka.cli.commands.produce.command import produce
 

@@ -1,4 +1,4 @@
-"""The delivery report of `rk produce`: counts, offsets, digests, times. Layer 5, pure: the clock is an argument.
+"""The delivery report of `rk produce`: counts, offsets, digests, times. Pure: the clock is an argument.
 
 With acks=1, a line whose acknowledgement was lost is resent and may be in the log twice. The report therefore lists the
 acknowledged offsets and the lines that must be found there.

@@ -1,4 +1,4 @@
-"""`rk produce`: lines of stdin or of a file become records. Layer 5."""
+"""`rk produce`: lines of stdin or of a file become records."""
 
 from __future__ import annotations
 

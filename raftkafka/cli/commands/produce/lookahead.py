@@ -1,4 +1,4 @@
-"""Shows the input of `rk produce` to a check before its first line is sent. Layer 5.
+"""Shows the input of `rk produce` to a check before its first line is sent.
 
 A regular file is read twice. A pipe may never end, so only its beginning is held back.
 """

@@ -1,4 +1,4 @@
-"""Turns lines into records: keys, the documents of `rk consume --format json`, and schemas. Layer 5.
+"""Turns lines into records: keys, the documents of `rk consume --format json`, and schemas.
 
 Invariant: the first bad line ends the input. All lines before it become records, and none after it.
 """

@@ -1,4 +1,4 @@
-"""Refuses copied records that the retention of their new topic would delete at once. Layer 5.
+"""Refuses copied records that the retention of their new topic would delete at once.
 
 A *copy* is a record that brings its own timestamp. Invariant: if the topic's configs are unknown, an old copy is refused too.
 """

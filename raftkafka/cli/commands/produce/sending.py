@@ -1,4 +1,4 @@
-"""One run of `rk produce`: reads lines, sends their records and reports the result. Layer 5."""
+"""One run of `rk produce`: reads lines, sends their records and reports the result."""
 
 from __future__ import annotations
 

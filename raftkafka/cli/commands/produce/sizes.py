@@ -1,4 +1,4 @@
-"""The size limits of `rk produce`, and what to raise when a record exceeds one. Layer 5, pure."""
+"""The size limits of `rk produce`, and what to raise when a record exceeds one. Pure."""
 
 from __future__ import annotations
 

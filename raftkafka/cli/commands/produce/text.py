@@ -1,4 +1,4 @@
-"""Byte-order marks, UTF-16 and carriage returns in the input of `rk produce`. Layer 5.
+"""Byte-order marks, UTF-16 and carriage returns in the input of `rk produce`.
 
 Invariant: unless it is told to convert, this module passes every byte on. It never changes a binary line.
 """

@@ -1,4 +1,4 @@
-"""`rk reassign`. Layer 5."""
+"""`rk reassign`."""
 
 from raftkafka.cli.commands.reassign.command import reassign
 

@@ -1,4 +1,4 @@
-"""`rk reassign`: move partitions to other brokers. Layer 5."""
+"""`rk reassign`: move partitions to other brokers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk schedule`. Layer 5."""
+"""`rk schedule`."""
 
 from raftkafka.cli.commands.schedule.command import schedule
 

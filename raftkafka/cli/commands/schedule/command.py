@@ -1,4 +1,4 @@
-"""`rk schedule`: list, describe, cancel. Layer 5."""
+"""`rk schedule`: list, describe, cancel."""
 
 from __future__ import annotations
 

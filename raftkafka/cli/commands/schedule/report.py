@@ -1,4 +1,4 @@
-"""Schedules and their next records as tables and as JSON. Layer 5, pure."""
+"""Schedules and their next records as tables and as JSON. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk schema`. Layer 5."""
+"""`rk schema`."""
 
 from raftkafka.cli.commands.schema.command import schema
 

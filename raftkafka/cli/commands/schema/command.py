@@ -1,4 +1,4 @@
-"""`rk schema`: the subjects and versions of a schema registry. Layer 5."""
+"""`rk schema`: the subjects and versions of a schema registry."""
 
 from __future__ import annotations
 

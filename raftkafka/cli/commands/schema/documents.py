@@ -1,4 +1,4 @@
-"""Turns the arguments of `rk schema` into requests. Layer 5."""
+"""Turns the arguments of `rk schema` into requests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads and changes the compatibility level of a subject, or the global one. Layer 5."""
+"""Reads and changes the compatibility level of a subject, or the global one."""
 
 from __future__ import annotations
 

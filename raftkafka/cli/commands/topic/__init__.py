@@ -1,4 +1,4 @@
-"""`rk topic`. Layer 5."""
+"""`rk topic`."""
 
 from raftkafka.cli.commands.topic.command import topic
 

@@ -1,4 +1,4 @@
-"""`rk topic alter`: more partitions, or another replication factor. Layer 5."""
+"""`rk topic alter`: more partitions, or another replication factor."""
 
 from __future__ import annotations
 

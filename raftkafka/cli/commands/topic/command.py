@@ -1,4 +1,4 @@
-"""`rk topic`: create, list, describe, alter, delete, delete-records, purge. Layer 5."""
+"""`rk topic`: create, list, describe, alter, delete, delete-records, purge."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The configs and the retention that `rk topic describe` shows. Layer 5.
+"""The configs and the retention that `rk topic describe` shows.
 
 Invariant: configs that are hidden or late are unknown, and fail nothing.
 """

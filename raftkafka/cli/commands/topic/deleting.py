@@ -1,4 +1,4 @@
-"""`rk topic delete`, `delete-records` and `purge`. Layer 5."""
+"""`rk topic delete`, `delete-records` and `purge`."""
 
 from __future__ import annotations
 

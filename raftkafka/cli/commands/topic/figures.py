@@ -1,4 +1,4 @@
-"""Collects the offsets and sizes for `rk topic describe`, and notes the brokers that have not answered. Layer 5."""
+"""Collects the offsets and sizes for `rk topic describe`, and notes the brokers that have not answered."""
 
 from __future__ import annotations
 

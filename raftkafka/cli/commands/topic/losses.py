@@ -1,4 +1,4 @@
-"""Tells what the deletion of topics or records would lose, for the question and the dry run. Layer 5.
+"""Tells what the deletion of topics or records would lose, for the question and the dry run.
 
 Invariant: a figure that is hidden from the user, or that a broker does not tell in time, prevents no deletion.
 """

@@ -1,4 +1,4 @@
-"""`rk transaction`. Layer 5."""
+"""`rk transaction`."""
 
 from raftkafka.cli.commands.transaction.command import transaction
 

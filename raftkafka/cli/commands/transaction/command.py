@@ -1,4 +1,4 @@
-"""`rk transaction`: list, describe, abort, commit, find-hanging. Layer 5."""
+"""`rk transaction`: list, describe, abort, commit, find-hanging."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Transactions as tables and as JSON. Layer 5, pure."""
+"""Transactions as tables and as JSON. Pure."""
 
 from __future__ import annotations
 

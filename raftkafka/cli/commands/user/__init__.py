@@ -1,4 +1,4 @@
-"""`rk user`. Layer 5."""
+"""`rk user`."""
 
 from raftkafka.cli.commands.user.command import user
 

@@ -1,4 +1,4 @@
-"""`rk user`: manage password logins. Layer 5."""
+"""`rk user`: manage password logins."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`rk worker`. Layer 5."""
+"""`rk worker`."""
 
 from raftkafka.cli.commands.worker.command import worker
 

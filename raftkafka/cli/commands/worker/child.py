@@ -1,4 +1,4 @@
-"""The program of a process that runs the jobs of `rk worker`, one at a time, in its main thread. Layer 5.
+"""The program of a process that runs the jobs of `rk worker`, one at a time, in its main thread.
 
 Invariant: a job is reported as done only after the records that it has sent are acknowledged.
 """

@@ -1,4 +1,4 @@
-"""`rk worker`: runs a function for each job of a share group. Layer 5."""
+"""`rk worker`: runs a function for each job of a share group."""
 
 from __future__ import annotations
 

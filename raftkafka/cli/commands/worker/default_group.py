@@ -1,4 +1,4 @@
-"""Decides whether a queue keeps its jobs for the default group, which `enqueue` names in each new queue. Layer 5.
+"""Decides whether a queue keeps its jobs for the default group, which `enqueue` names in each new queue.
 
 Invariant: a queue names the default group if that group reads it. A worker of another group removes the name, and then
 looks for the group's start. A worker of the default group starts, and then looks for the name. So one of them sees the other.

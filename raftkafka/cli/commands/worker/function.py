@@ -1,4 +1,4 @@
-"""Imports the function or the tasks that `rk worker` runs. Layer 5."""
+"""Imports the function or the tasks that `rk worker` runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Completes the logging that a worker's module has configured. Layer 5.
+"""Completes the logging that a worker's module has configured.
 
 Invariant: the application's handlers stay as they are, and no line reaches the terminal a second time through ours.
 """

@@ -1,4 +1,4 @@
-"""How a job's outcome travels from its process to the worker. Layer 5.
+"""How a job's outcome travels from its process to the worker.
 
 Messages are CBOR arrays. An exception cannot travel, so the worker gets its description, and raises a stand-in with the same name.
 """

@@ -1,4 +1,4 @@
-"""The processes in which `rk worker` runs jobs, while it keeps their locks itself. Layer 5.
+"""The processes in which `rk worker` runs jobs, while it keeps their locks itself.
 
 Invariant: when `run` raises a timeout or is cancelled, the job's process and the children of that process are killed.
 """

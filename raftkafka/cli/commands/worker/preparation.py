@@ -1,4 +1,4 @@
-"""Prepares the queues and the group of `rk worker`, and says what it has done. Layer 5."""
+"""Prepares the queues and the group of `rk worker`, and says what it has done."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Applies `--attempts` and `--backoff-ms` to a worker's group. Layer 5.
+"""Applies `--attempts` and `--backoff-ms` to a worker's group.
 
 Invariant: an option that is given becomes the group's config, in a new group as in an old one, or the worker does not
 start. An option that is left out changes nothing.

@@ -1,4 +1,4 @@
-"""The life of a worker's process: its signals, its end and its exit code. Layer 5.
+"""The life of a worker's process: its signals, its end and its exit code.
 
 Invariant: the exit code is 0 only after a drain. The process ends even if the user's code ignores a cancellation, or
 leaves a thread behind.

@@ -1,4 +1,4 @@
-"""What `rk worker` does until it is drained: its jobs, in threads or in processes, and the ticks of cron. Layer 5."""
+"""What `rk worker` does until it is drained: its jobs, in threads or in processes, and the ticks of cron."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""The client side of Kafka's classic consumer group protocol. Layer 3."""
+"""The client side of Kafka's classic consumer group protocol."""

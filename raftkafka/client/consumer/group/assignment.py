@@ -1,4 +1,4 @@
-"""A group member's assigned partitions and how they change. Layer 3.
+"""A group member's assigned partitions and how they change.
 
 The join runs in the background, but the assignment changes only inside a poll or a `run`. At that point the application
 has processed all earlier records of the partitions that go, so it is safe to commit offsets, revoke partitions and call

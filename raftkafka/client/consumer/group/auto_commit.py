@@ -1,4 +1,4 @@
-"""Commits offsets every `auto_commit_interval_ms` and before partitions are revoked. Layer 3.
+"""Commits offsets every `auto_commit_interval_ms` and before partitions are revoked.
 
 It is given only the positions of done records, so delivery is at least once.
 """

@@ -1,4 +1,4 @@
-"""Commits and fetches group offsets. Layer 3.
+"""Commits and fetches group offsets.
 
 Invariant: a consumer sends one commit at a time, so a retry never overwrites a later commit.
 """

@@ -1,4 +1,4 @@
-"""Chooses the offsets that a consumer commits, and decides what follows if an output is lost. Layer 3.
+"""Chooses the offsets that a consumer commits, and decides what follows if an output is lost.
 
 Invariant: no commit passes a record that is not done, or whose outputs are lost, aborted or in an open transaction.
 What a commit has to leave out is stored once it is done. After a lost output, reading begins at the last commit.

@@ -1,4 +1,4 @@
-"""The heartbeats of a member with the consumer protocol (KIP-848), in which the coordinator assigns. Layer 3.
+"""The heartbeats of a member with the consumer protocol (KIP-848), in which the coordinator assigns.
 
 Invariant: the member reports a partition as owned from the poll that takes it until its release, and joins again only
 after it has dropped all partitions.

@@ -1,4 +1,4 @@
-"""The coordinator of a group. Layer 3."""
+"""The coordinator of a group."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Errors caused by changes of group membership. Layer 3."""
+"""Errors caused by changes of group membership."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keeps the session alive while the application works, and ends it when the application has stopped polling. Layer 3.
+"""Keeps the session alive while the application works, and ends it when the application has stopped polling.
 
 While the application blocks the event loop, `stand_in` does the same from a thread.
 """

@@ -1,4 +1,4 @@
-"""The group leader's duties: assign partitions and detect topic changes. Layer 3."""
+"""The group leader's duties: assign partitions and detect topic changes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Callbacks for changes of a consumer's assignment. Layer 3."""
+"""Callbacks for changes of a consumer's assignment."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The consumer's member id and generation, and its JoinGroup, SyncGroup and LeaveGroup requests. Layer 3.
+"""The consumer's member id and generation, and its JoinGroup, SyncGroup and LeaveGroup requests.
 
 Invariant: responses to requests sent under another generation or member id are ignored.
 """

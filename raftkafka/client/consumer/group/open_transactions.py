@@ -1,4 +1,4 @@
-"""The open transactions that have offsets of a consumer, or outputs of its records. Layer 3.
+"""The open transactions that have offsets of a consumer, or outputs of its records.
 
 Invariant: no other commit passes a record while a transaction with its outputs is open, and an abort has the record
 read again. A current record goes back only when its receiver returns, because that code may repeat the transaction.

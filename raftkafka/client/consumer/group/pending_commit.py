@@ -1,4 +1,4 @@
-"""The offsets of a commit, from their choice until the coordinator confirms them. Layer 3.
+"""The offsets of a commit, from their choice until the coordinator confirms them.
 
 Invariant: a commit settles its offsets, and only a seek or given offsets go behind a settled offset. A commit of
 positions may wait for its turn while a later one overtakes it, so it is checked when it is sent.

@@ -1,4 +1,4 @@
-"""The settings of a member, checked. Layer 3, pure."""
+"""The settings of a member, checked. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Sends heartbeats while the application blocks the event loop. Layer 3.
+"""Sends heartbeats while the application blocks the event loop.
 
 A thread pings the loop and opens its own connection only if the loop does not respond. A handler may therefore block
 for up to `max_poll_interval_ms`, as with clients that always use a heartbeat thread. Invariant: the thread reads the

@@ -1,4 +1,4 @@
-"""Starts newly assigned partitions at their committed offset, or else by the reset policy. Layer 3."""
+"""Starts newly assigned partitions at their committed offset, or else by the reset policy."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The consumer's subscription: a list of topics or a pattern. Layer 3."""
+"""The consumer's subscription: a list of topics or a pattern."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The topics that a member tracks: its subscription and, for the leader, those of the whole group. Layer 3."""
+"""The topics that a member tracks: its subscription and, for the leader, those of the whole group."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Consumer groups: membership, offsets, and their binary formats. Layer 1, pure."""
+"""Consumer groups: membership, offsets, and their binary formats. Pure."""

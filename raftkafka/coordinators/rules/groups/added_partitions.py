@@ -1,6 +1,6 @@
 """Decides which partitions were added to a topic after a group had offsets in it.
 
-Layer 1, pure. The group must get all records of such a partition, so it has a *start* there until it commits. Each offset
+Pure. The group must get all records of such a partition, so it has a *start* there until it commits. Each offset
 stores how many partitions its group knows. Invariant: a commit keeps that number, and it rises only behind the starts in
 the log. Any coordinator therefore finds the starts that are missing, and none brings back an offset that was deleted.
 """

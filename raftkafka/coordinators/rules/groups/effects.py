@@ -1,6 +1,6 @@
 """The inputs and outputs of the membership state machine.
 
-Layer 1, pure. Each step returns effects in order: responses to requests, and values to store in the log. Work that
+Pure. Each step returns effects in order: responses to requests, and values to store in the log. Work that
 depends on a stored value continues in `ClassicMembership.stored` once the value is committed or refused.
 """
 

@@ -1,6 +1,6 @@
 """One group: its membership and its offsets, and the decisions that concern both.
 
-Layer 1, pure. *Decide, commit, apply*: offset changes are returned as records, and become visible once they are
+Pure. *Decide, commit, apply*: offset changes are returned as records, and become visible once they are
 committed.
 """
 

@@ -1,4 +1,4 @@
-"""The recent changes of a group and their reasons, which tools show. Layer 1, pure."""
+"""The recent changes of a group and their reasons, which tools show. Pure."""
 
 from __future__ import annotations
 

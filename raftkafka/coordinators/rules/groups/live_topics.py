@@ -1,6 +1,6 @@
 """Decides whether an offset belongs to the topic that has its name now.
 
-Layer 1, pure. An offset is *live* while the topic in which it was committed exists, and *dead* from then on. Invariant:
+Pure. An offset is *live* while the topic in which it was committed exists, and *dead* from then on. Invariant:
 the metadata here is at least as new as that of every earlier coordinator of the log when it wrote its last offset
 (`coordinators/groups/coordinator.py`). An id that it lacks is therefore that of a deleted topic, and never of a newer one.
 """

@@ -1,6 +1,6 @@
 """Rebuilds groups by replaying a partition of `__consumer_offsets`.
 
-Layer 1, pure. The last record of each key wins; a tombstone deletes the key. A group that has both a classic record
+Pure. The last record of each key wins; a tombstone deletes the key. A group that has both a classic record
 and a group epoch has the kind of the later one, because compaction may have removed the tombstone between them.
 """
 

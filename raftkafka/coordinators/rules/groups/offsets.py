@@ -1,6 +1,6 @@
 """The offsets that one group has committed.
 
-Layer 1, pure. State changes in the order of the log, and no method pauses. Invariant (I11): an offset becomes visible
+Pure. State changes in the order of the log, and no method pauses. Invariant (I11): an offset becomes visible
 to all readers once it is committed in the log. Offsets in flight are not visible, but a deletion covers them. Offsets
 of an open transaction become visible once it is committed (T8). Offsets of a deleted topic are never visible (`live_topics`).
 """

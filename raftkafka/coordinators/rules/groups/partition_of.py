@@ -1,6 +1,6 @@
 """Which partition of `__consumer_offsets` a group belongs to: its leader is the group's coordinator.
 
-Layer 1, pure.
+Pure.
 """
 
 from __future__ import annotations

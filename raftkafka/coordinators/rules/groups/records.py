@@ -1,6 +1,6 @@
 """The records of `__consumer_offsets`: offsets and groups in Kafka's binary format, which tools read.
 
-Layer 1, pure. It writes OffsetCommitKey 1, OffsetCommitValue 4 (3 without a topic id), GroupMetadataKey 2 and
+Pure. It writes OffsetCommitKey 1, OffsetCommitValue 4 (3 without a topic id), GroupMetadataKey 2 and
 GroupMetadataValue 3 (in Kafka's group-coordinator/src/main/resources/common/message), and reads versions 0 to 4 of both
 values. A record without a value is a tombstone. `consumer.codec` has the records of consumer groups, whose keys begin at
 3, and `share.records` those of share groups.

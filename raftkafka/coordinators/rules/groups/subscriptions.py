@@ -1,6 +1,6 @@
 """The topics that one generation of a consumer group subscribes to.
 
-Layer 1, pure. They are decoded on first use: only the deletion and the expiry of offsets need them, and a thousand
+Pure. They are decoded on first use: only the deletion and the expiry of offsets need them, and a thousand
 members may each name a thousand topics.
 """
 

@@ -1,6 +1,6 @@
 """The groups of one partition of `__consumer_offsets`, with an index by open transaction.
 
-Layer 1, pure. Loading and a running coordinator change it through the same methods, in the order of the log.
+Pure. Loading and a running coordinator change it through the same methods, in the order of the log.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""The state of one partition of a schedule: which records wait, and which are on their way. Layer 1, pure."""
+"""The state of one partition of a schedule: which records wait, and which are on their way. Pure."""

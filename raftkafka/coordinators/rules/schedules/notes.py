@@ -1,6 +1,6 @@
 """The records that a schedule's leader writes into the schedule's own log. This is a stored format.
 
-Layer 1, pure. A note is alone in its batch, and has no due time. Every record of a client has one, so no client can write
+Pure. A note is alone in its batch, and has no due time. Every record of a client has one, so no client can write
 a note. The key names the kind. Numbers are big-endian, and an entry is an int64 due time and an int64 offset.
 """
 

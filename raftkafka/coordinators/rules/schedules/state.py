@@ -1,6 +1,6 @@
 """What the committed log of one partition of a schedule says.
 
-Layer 1, pure. Invariant (D1): the state changes only by applying that log, so all replicas agree on it. A note
+Pure. Invariant (D1): the state changes only by applying that log, so all replicas agree on it. A note
 follows the records that it names, so a log without its oldest records gives the same state for the others. Records are
 applied in order, and so are notes. A note may pass records that it does not name, because that gives the same state.
 """

@@ -1,6 +1,6 @@
 """The records that wait in one partition of a schedule, in the order of delivery.
 
-Layer 1, pure. A record takes 12 bytes, because millions may wait: sorted arrays hold its offset and the low half of its
+Pure. A record takes 12 bytes, because millions may wait: sorted arrays hold its offset and the low half of its
 due time. The arrays are cut into chunks, so that an insertion moves only a few kilobytes.
 """
 

@@ -1,1 +1,1 @@
-"""Layer 1, pure: the state of the records of one partition in one share group (KIP-932)."""
+"""The state of the records of one partition in one share group (KIP-932). Pure."""

@@ -1,4 +1,4 @@
-"""Checks a partition's acknowledgements, and reads them as runs of one type. Layer 1, pure."""
+"""Checks a partition's acknowledgements, and reads them as runs of one type. Pure."""
 
 from __future__ import annotations
 

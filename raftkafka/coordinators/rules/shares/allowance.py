@@ -1,4 +1,4 @@
-"""Keeps the deliveries of one share-partition within a rate. Layer 1, pure.
+"""Keeps the deliveries of one share-partition within a rate. Pure.
 
 Invariant (S12): a record counts from its acquisition until one window after it has left, so a slow write cannot bring two
 deliveries closer together.

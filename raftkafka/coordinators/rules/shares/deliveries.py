@@ -1,6 +1,6 @@
 """The records of one partition in one share group: which are locked, which may be delivered, and which are given up.
 
-Layer 1, pure; nothing here pauses. Only unfinished records take memory: a record below `next_offset` that is in no span
+Pure; nothing here pauses. Only unfinished records take memory: a record below `next_offset` that is in no span
 is finished. Invariants: a record has one holder, and only the holder's acknowledgement counts (S2). A finished record
 never returns (S3). With a dead-letter topic, only `archive` finishes a record that has failed (S8). A record that leaves
 without an acceptance or a dead letter is noted in `lost`. Only its holder or the time ends the lock of a serial record (S11).

@@ -1,6 +1,6 @@
 """What one fetch acquires from one partition, and the limits that keep records which crash workers apart.
 
-Layer 1, pure. A *suspect* is a record that was lost with a worker, and has used up half of its deliveries. Invariant: a
+Pure. A *suspect* is a record that was lost with a worker, and has used up half of its deliveries. Invariant: a
 delivery that has a suspect has no other record.
 """
 

@@ -1,6 +1,6 @@
 """Decides which records of a topic with `share.keys.enable` may be delivered (docs/design/share-groups.md#keys).
 
-Layer 1, pure. A record is BLOCKED until its keys are read, and then while an earlier record has its serial key. Nothing
+Pure. A record is BLOCKED until its keys are read, and then while an earlier record has its serial key. Nothing
 here is stored: a new leader reads the unfinished records again. Invariant (S11): a serial record that an earlier leader
 may have delivered waits for as long as that lock could last.
 """

@@ -1,4 +1,4 @@
-"""The serial records of one share-partition, in one line for each key. Layer 1, pure.
+"""The serial records of one share-partition, in one line for each key. Pure.
 
 The first unfinished record of a key is its *head*. Invariant (S11): a key has one head, and the others follow by offset.
 """

@@ -1,4 +1,4 @@
-"""The ways in which a record leaves a share group without an acceptance or a dead letter. Layer 1, pure."""
+"""The ways in which a record leaves a share group without an acceptance or a dead letter. Pure."""
 
 from __future__ import annotations
 

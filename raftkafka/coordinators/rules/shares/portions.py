@@ -1,6 +1,6 @@
 """How many records a fetch gets if it leaves their number to the broker (acquire mode 0).
 
-Layer 1, pure. Clients ask for 500 records by default. That suits instant jobs, but with slow ones a single worker would
+Pure. Clients ask for 500 records by default. That suits instant jobs, but with slow ones a single worker would
 lock what all the others could work on.
 """
 

@@ -1,6 +1,6 @@
 """What is stored of a share-partition: whole snapshots, and changes to them. `model/share_snapshots.py` has their layout.
 
-Layer 1, pure. Locks and back-offs are not stored, and neither is a delivery in progress. The epoch is that of the leader
+Pure. Locks and back-offs are not stored, and neither is a delivery in progress. The epoch is that of the leader
 which made the snapshot, and -1 if an operator has set the offset. The state of a range is a `State`, or 5 for available
 records that have crashed. An unknown state reads as available. A head without losses has version 0.
 """

@@ -1,6 +1,6 @@
 """Ranges of unfinished records, in the order of their offsets.
 
-Layer 1, pure. Invariants: spans never overlap, and `records` and `count` describe them exactly. Spans are split, but
+Pure. Invariants: spans never overlap, and `records` and `count` describe them exactly. Spans are split, but
 never joined. Only the last one is widened, by offsets that no span has had.
 """
 

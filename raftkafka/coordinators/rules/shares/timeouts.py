@@ -1,4 +1,4 @@
-"""How long share groups wait for their writes (docs/design/share-groups.md). Layer 1.
+"""How long share groups wait for their writes (docs/design/share-groups.md).
 
 A write that is given up is written again, and takes just as long. So these timeouts do not detect failures: they are as
 long as they can be, and a wait ends earlier if its partition gets another leader.

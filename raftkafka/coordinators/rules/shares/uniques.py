@@ -1,4 +1,4 @@
-"""Finds the unique records whose work another record does. Layer 1, pure.
+"""Finds the unique records whose work another record does. Pure.
 
 Invariant (S13): a record is needless only if another one with its key is first delivered after it was enqueued. A key that
 is forgotten only leads to a further run.

@@ -1,1 +1,1 @@
-"""Layer 1: producer transactions, their states and transitions. Pure."""
+"""Producer transactions, their states and transitions. Pure."""

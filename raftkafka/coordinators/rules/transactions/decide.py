@@ -1,6 +1,6 @@
 """Transaction state transitions: the next state to store, and the response once it is stored.
 
-Layer 1, pure. Kafka's rules (TransactionCoordinator, TransactionMetadata; KIP-98, KIP-360). Invariants: a decided
+Pure. Kafka's rules (TransactionCoordinator, TransactionMetadata; KIP-98, KIP-360). Invariants: a decided
 outcome never changes (T4); an epoch rises whenever another producer takes over the id, so requests of the earlier one
 are refused (T5).
 """

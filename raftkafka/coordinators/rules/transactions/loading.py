@@ -1,6 +1,6 @@
 """Rebuilds transactions by replaying a partition of `__transaction_state`.
 
-Layer 1, pure. The last record of each key wins; a tombstone deletes the key.
+Pure. The last record of each key wins; a tombstone deletes the key.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The records of `__transaction_state` in Kafka's binary format, which tools read.
 
-Layer 1, pure. TransactionLogKey 0 and TransactionLogValue 1; version 0 of the value, which Kafka wrote before 4.0, is read as well. A record
+Pure. TransactionLogKey 0 and TransactionLogValue 1; version 0 of the value, which Kafka wrote before 4.0, is read as well. A record
 without a value is a tombstone.
 """
 

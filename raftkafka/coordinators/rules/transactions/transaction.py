@@ -1,6 +1,6 @@
 """One transactional id as its coordinator knows it.
 
-Layer 1, pure. The states and their numbers are those of Apache Kafka, because they are stored in the records of
+Pure. The states and their numbers are those of Apache Kafka, because they are stored in the records of
 `__transaction_state`.
 """
 

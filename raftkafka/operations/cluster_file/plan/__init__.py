@@ -1,1 +1,1 @@
-"""Compares a cluster file with a cluster, and finds the changes and the options that they need. Layer 5."""
+"""Compares a cluster file with a cluster, and finds the changes and the options that they need."""

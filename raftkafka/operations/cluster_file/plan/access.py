@@ -1,4 +1,4 @@
-"""Plans the changes of ACLs and quotas. Layer 5, pure."""
+"""Plans the changes of ACLs and quotas. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The changes that make a cluster match a file. Layer 5, pure."""
+"""The changes that make a cluster match a file. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds out whether new ACLs would keep the operator from finishing this run, or from starting the next. Layer 5, pure.
+"""Finds out whether new ACLs would keep the operator from finishing this run, or from starting the next. Pure.
 
 Only the brokers know the operator's address, and the name in a certificate or token. So every address, and if necessary
 every user, that the ACLs tell apart is judged.

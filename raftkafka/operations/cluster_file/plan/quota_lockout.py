@@ -1,4 +1,4 @@
-"""Finds out whether new quotas would keep the operator from starting the next run. Layer 5, pure.
+"""Finds out whether new quotas would keep the operator from starting the next run. Pure.
 
 Two quotas can: a connection rate of 0, and a share of the brokers' time so small that every request is throttled for long.
 """

@@ -1,4 +1,4 @@
-"""Plans the changes of topics and of group configs. Layer 5, pure."""
+"""Plans the changes of topics and of group configs. Pure."""
 
 from __future__ import annotations
 

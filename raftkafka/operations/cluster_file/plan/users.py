@@ -1,4 +1,4 @@
-"""Plans the changes of users. Layer 5, pure.
+"""Plans the changes of users. Pure.
 
 A password is set for a new credential, and for the users that the caller names. Invariant: all credentials of a user
 then have the same password.

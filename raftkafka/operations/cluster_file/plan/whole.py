@@ -1,4 +1,4 @@
-"""Plans all sections of a file, and checks the result against the operator's own rights and quotas. Layer 5, pure."""
+"""Plans all sections of a file, and checks the result against the operator's own rights and quotas. Pure."""
 
 from __future__ import annotations
 

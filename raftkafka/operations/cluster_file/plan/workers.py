@@ -1,4 +1,4 @@
-"""What workers set up themselves, and a file therefore need not list. Layer 5, pure."""
+"""What workers set up themselves, and a file therefore need not list. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reaches the hosts of a description at the start of a run. Layer 5.
+"""Reaches the hosts of a description at the start of a run.
 
 Invariant: the run goes on only with all hosts that stay. A host that leaves may be broken in any way.
 """

@@ -1,4 +1,4 @@
-"""What `rk deploy --install` refuses after it has looked at all hosts, and before it changes any. Layer 5.
+"""What `rk deploy --install` refuses after it has looked at all hosts, and before it changes any.
 
 Invariants: a cluster is founded once; a directory changes only its own cluster, and never undoes what a newer copy did;
 no two machines run with one node id; a cluster that needs a migration is never rolled.

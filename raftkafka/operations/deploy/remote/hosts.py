@@ -1,4 +1,4 @@
-"""A machine of the cluster: what it has, and the steps of deploy/bundle on it. Layer 5."""
+"""A machine of the cluster: what it has, and the steps of deploy/bundle on it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The running cluster, as `rk` on its hosts sees it, and the restart of one node. Layer 5.
+"""The running cluster, as `rk` on its hosts sees it, and the restart of one node.
 
 Invariant: a node that serves is stopped only after `may-stop` has allowed it.
 """

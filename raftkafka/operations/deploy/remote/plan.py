@@ -1,4 +1,4 @@
-"""What a run has to do on each host, and in which words it says so. Layer 5."""
+"""What a run has to do on each host, and in which words it says so."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The program that `rk deploy --install` brings to the hosts, as wheels. Layer 5.
+"""The program that `rk deploy --install` brings to the hosts, as wheels.
 
 By default it is this very installation: raftkafka and its libraries are packed again from their installed files, so no
 registry is needed if the hosts are like this machine. Invariant: a build's name depends only on raftkafka's sources and

@@ -1,4 +1,4 @@
-"""Makes the Prometheus service of a host watch the cluster. Layer 5.
+"""Makes the Prometheus service of a host watch the cluster.
 
 The cluster's files go into a folder beside the service's configuration, which gets one job and one pattern of rule files.
 Invariant: the configuration is replaced only by one that `promtool` accepts, and the previous one is saved.

@@ -1,4 +1,4 @@
-"""`rk deploy --recover`: rebuilds a cluster's directory from its hosts. Layer 5.
+"""`rk deploy --recover`: rebuilds a cluster's directory from its hosts.
 
 Invariants: it changes no host, and overwrites no file of the directory without a copy.
 """

@@ -1,4 +1,4 @@
-"""Carries out a plan: starts nodes, takes hosts out, and restarts nodes one at a time. Layer 5.
+"""Carries out a plan: starts nodes, takes hosts out, and restarts nodes one at a time.
 
 Invariants: a host that serves gets its new files only when its turn has come, so a mistake reaches one node. The first
 failure ends the run. Nodes that are down come first, because the cluster cannot spare another one until they are back.

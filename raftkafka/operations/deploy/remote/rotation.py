@@ -1,4 +1,4 @@
-"""Changes the cluster secret in three rounds of restarts. Layer 5.
+"""Changes the cluster secret in three rounds of restarts.
 
 Invariant: no node is more than one round ahead of another, so all accept each other. The hosts alone have the state: their
 two secrets, and the digest of the new one. So any operator's next run finishes a rotation.

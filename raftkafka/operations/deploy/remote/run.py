@@ -1,4 +1,4 @@
-"""One run of `rk deploy --install`: checks all hosts, shows its plan, and carries it out. Layer 5.
+"""One run of `rk deploy --install`: checks all hosts, shows its plan, and carries it out.
 
 Invariant: until every host has accepted its bundle and its program, the run changes neither the description nor a node.
 """

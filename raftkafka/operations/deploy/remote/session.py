@@ -1,4 +1,4 @@
-"""A connection to a host through the system's `ssh`, with deploy/agent.py as root at its far end. Layer 5."""
+"""A connection to a host through the system's `ssh`, with deploy/agent.py as root at its far end."""
 
 from __future__ import annotations
 

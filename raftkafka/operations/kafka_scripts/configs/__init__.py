@@ -1,4 +1,4 @@
-"""`kafka-configs.sh`. Layer 5."""
+"""`kafka-configs.sh`."""
 
 from raftkafka.operations.kafka_scripts.configs.command import run
 

@@ -1,4 +1,4 @@
-"""`kafka-configs.sh`: describe and alter configs of topics, groups and brokers, and client quotas. Layer 5."""
+"""`kafka-configs.sh`: describe and alter configs of topics, groups and brokers, and client quotas."""
 
 from __future__ import annotations
 

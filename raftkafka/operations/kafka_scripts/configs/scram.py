@@ -1,4 +1,4 @@
-"""SCRAM credentials as `kafka-configs.sh` takes and shows them: configs of a user called SCRAM-SHA-256 and SCRAM-SHA-512. Layer 5."""
+"""SCRAM credentials as `kafka-configs.sh` takes and shows them: configs of a user called SCRAM-SHA-256 and SCRAM-SHA-512."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`kafka-configs.sh --zookeeper`, with the operations and output of Kafka 2.4's ConfigCommand. Layer 5.
+"""`kafka-configs.sh --zookeeper`, with the operations and output of Kafka 2.4's ConfigCommand.
 
 An entity is a path under /config: `topics/T`, `brokers/1`, `users/U`, `clients/C` or `users/U/clients/C`. User and
 client names are encoded as by Kafka's Sanitizer; `<default>` is the default entity.

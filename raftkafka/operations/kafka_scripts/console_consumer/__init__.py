@@ -1,4 +1,4 @@
-"""`kafka-console-consumer.sh`. Layer 5."""
+"""`kafka-console-consumer.sh`."""
 
 from raftkafka.operations.kafka_scripts.console_consumer.command import run
 

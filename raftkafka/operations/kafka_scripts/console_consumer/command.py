@@ -1,4 +1,4 @@
-"""`kafka-console-consumer.sh`: records of topics become lines of stdout. Layer 5."""
+"""`kafka-console-consumer.sh`: records of topics become lines of stdout."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The console consumer's loop: find partitions, read and print. Layer 5.
+"""The console consumer's loop: find partitions, read and print.
 
 Plain values are read a batch at a time. For other fields this module decodes the batches itself, because only the batch
 header has the timestamp type.

@@ -1,4 +1,4 @@
-"""Formats records as Kafka's DefaultMessageFormatter does. Layer 5, pure."""
+"""Formats records as Kafka's DefaultMessageFormatter does. Pure."""
 
 from __future__ import annotations
 

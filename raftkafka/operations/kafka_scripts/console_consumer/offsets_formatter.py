@@ -1,4 +1,4 @@
-"""Records of `__consumer_offsets` as Kafka's OffsetsMessageFormatter writes them up to 3.9: `[group,topic,partition]::...`. Layer 5, pure."""
+"""Records of `__consumer_offsets` as Kafka's OffsetsMessageFormatter writes them up to 3.9: `[group,topic,partition]::...`. Pure."""
 
 from __future__ import annotations
 

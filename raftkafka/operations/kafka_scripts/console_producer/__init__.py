@@ -1,4 +1,4 @@
-"""`kafka-console-producer.sh`. Layer 5."""
+"""`kafka-console-producer.sh`."""
 
 from raftkafka.operations.kafka_scripts.console_producer.command import run
 

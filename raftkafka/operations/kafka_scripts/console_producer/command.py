@@ -1,4 +1,4 @@
-"""`kafka-console-producer.sh`: sends lines of stdin as records. Layer 5.
+"""`kafka-console-producer.sh`: sends lines of stdin as records.
 
 As in Kafka, a failed record is reported immediately and sending continues. The exit code is then 1, while Kafka's is 0.
 """

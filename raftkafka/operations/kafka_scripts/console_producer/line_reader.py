@@ -1,4 +1,4 @@
-"""Parses input lines into records as Kafka's LineMessageReader does. Layer 5, pure."""
+"""Parses input lines into records as Kafka's LineMessageReader does. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`kafka-consumer-groups.sh`. Layer 5."""
+"""`kafka-consumer-groups.sh`."""
 
 from raftkafka.operations.kafka_scripts.consumer_groups.command import run
 

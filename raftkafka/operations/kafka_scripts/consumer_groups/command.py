@@ -1,4 +1,4 @@
-"""`kafka-consumer-groups.sh`: list, describe, delete, delete-offsets, reset-offsets. Layer 5.
+"""`kafka-consumer-groups.sh`: list, describe, delete, delete-offsets, reset-offsets.
 
 As in Kafka, errors go to stdout as "Error: ...". The exit code is then 1, while older Kafka versions return 0.
 """

@@ -1,4 +1,4 @@
-"""The tables of `kafka-consumer-groups.sh`, with the columns of Kafka 4.4's ConsumerGroupCommand. Layer 5, pure.
+"""The tables of `kafka-consumer-groups.sh`, with the columns of Kafka 4.4's ConsumerGroupCommand. Pure.
 
 Clients choose their own ids, so control characters and line breaks are escaped, as in `\\x1b`. Kafka prints them raw.
 """

@@ -1,4 +1,4 @@
-"""`kafka-producer-perf-test.sh`. Layer 5."""
+"""`kafka-producer-perf-test.sh`."""
 
 from raftkafka.operations.kafka_scripts.producer_perf.command import run
 

@@ -1,4 +1,4 @@
-"""`kafka-producer-perf-test.sh`: producer throughput and latency. Layer 5.
+"""`kafka-producer-perf-test.sh`: producer throughput and latency.
 
 Keyless records are sent in portions. All records of a portion share one latency, from the send to its acknowledgement.
 """

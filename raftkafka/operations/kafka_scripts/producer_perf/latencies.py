@@ -1,4 +1,4 @@
-"""Counts and latencies of `kafka-producer-perf-test.sh`, in Kafka's words. Layer 5, pure: times are arguments, in milliseconds."""
+"""Counts and latencies of `kafka-producer-perf-test.sh`, in Kafka's words. Pure: times are arguments, in milliseconds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Payloads and keys of `kafka-producer-perf-test.sh`. Layer 5."""
+"""Payloads and keys of `kafka-producer-perf-test.sh`."""
 
 from __future__ import annotations
 

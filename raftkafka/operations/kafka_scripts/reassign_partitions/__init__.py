@@ -1,4 +1,4 @@
-"""`kafka-reassign-partitions.sh`. Layer 5."""
+"""`kafka-reassign-partitions.sh`."""
 
 from raftkafka.operations.kafka_scripts.reassign_partitions.command import run
 

@@ -1,4 +1,4 @@
-"""`kafka-reassign-partitions.sh`: generate, execute, verify, cancel, list. Layer 5.
+"""`kafka-reassign-partitions.sh`: generate, execute, verify, cancel, list.
 
 The output matches Kafka 3.9, or Kafka 2.4 with --zookeeper (see the `zookeeper` module).
 """

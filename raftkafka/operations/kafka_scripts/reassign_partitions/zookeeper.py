@@ -1,4 +1,4 @@
-"""`kafka-reassign-partitions.sh --zookeeper`, compatible with Kafka 2.4's ReassignPartitionsCommand. Layer 5."""
+"""`kafka-reassign-partitions.sh --zookeeper`, compatible with Kafka 2.4's ReassignPartitionsCommand."""
 
 from __future__ import annotations
 

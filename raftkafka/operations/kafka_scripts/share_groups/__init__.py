@@ -1,4 +1,4 @@
-"""`kafka-share-groups.sh`. Layer 5."""
+"""`kafka-share-groups.sh`."""
 
 from raftkafka.operations.kafka_scripts.share_groups.command import run
 

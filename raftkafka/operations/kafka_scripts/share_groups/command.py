@@ -1,4 +1,4 @@
-"""`kafka-share-groups.sh`: list, describe, delete, delete-offsets, reset-offsets. Layer 5.
+"""`kafka-share-groups.sh`: list, describe, delete, delete-offsets, reset-offsets.
 
 As in Kafka, errors go to stdout as "Error: ...". The exit code is then 1, while Kafka's tool mostly returns 0.
 """

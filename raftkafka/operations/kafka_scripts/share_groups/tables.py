@@ -1,4 +1,4 @@
-"""The tables of `kafka-share-groups.sh`, with the columns of Kafka 4.4's ShareGroupCommand. Layer 5, pure."""
+"""The tables of `kafka-share-groups.sh`, with the columns of Kafka 4.4's ShareGroupCommand. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`kafka-topics.sh`. Layer 5."""
+"""`kafka-topics.sh`."""
 
 from raftkafka.operations.kafka_scripts.topics.command import run
 

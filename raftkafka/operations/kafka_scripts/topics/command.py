@@ -1,4 +1,4 @@
-"""`kafka-topics.sh`, with the options and output of Kafka's TopicCommand. Layer 5."""
+"""`kafka-topics.sh`, with the options and output of Kafka's TopicCommand."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The output of `kafka-topics.sh --describe`, in the format of Kafka's TopicCommand. Layer 5, pure.
+"""The output of `kafka-topics.sh --describe`, in the format of Kafka's TopicCommand. Pure.
 
 Kafka 4's columns Elr and LastKnownElr are omitted: Metadata responses lack them, as did Kafka 2.4.
 """

@@ -1,4 +1,4 @@
-"""`kafka-topics.sh --zookeeper`, with the operations and output of Kafka 2.4's ZookeeperTopicService. Layer 5."""
+"""`kafka-topics.sh --zookeeper`, with the operations and output of Kafka 2.4's ZookeeperTopicService."""
 
 from __future__ import annotations
 

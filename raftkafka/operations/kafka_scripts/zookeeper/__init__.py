@@ -1,1 +1,1 @@
-"""What the `--zookeeper` forms of the scripts share. Layer 5."""
+"""What the `--zookeeper` forms of the scripts share."""

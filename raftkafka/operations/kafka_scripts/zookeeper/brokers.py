@@ -1,4 +1,4 @@
-"""Finds a broker through the ZooKeeper port, for what the znodes do not hold. Layer 5.
+"""Finds a broker through the ZooKeeper port, for what the znodes do not hold.
 
 The `--zookeeper` forms have no client settings, so only a listener without TLS and logins will do. The broker checks
 the rights as for any other anonymous client.

@@ -1,4 +1,4 @@
-"""The ZooKeeper port, or a real ZooKeeper, as the `--zookeeper` forms of the scripts use it. Layer 5."""
+"""The ZooKeeper port, or a real ZooKeeper, as the `--zookeeper` forms of the scripts use it."""
 
 from __future__ import annotations
 

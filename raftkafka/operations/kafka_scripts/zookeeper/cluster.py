@@ -1,4 +1,4 @@
-"""Reads brokers and replicas from Kafka's znodes, and places new replicas as Kafka 2.4's tools do. Layer 5."""
+"""Reads brokers and replicas from Kafka's znodes, and places new replicas as Kafka 2.4's tools do."""
 
 from __future__ import annotations
 

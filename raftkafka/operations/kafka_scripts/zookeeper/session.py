@@ -1,4 +1,4 @@
-"""A minimal ZooKeeper client for the scripts: one connection, one request at a time, no watches. Layer 5.
+"""A minimal ZooKeeper client for the scripts: one connection, one request at a time, no watches.
 
 A script finishes in seconds, so the session needs no pings. A lost connection ends it and leaves the outcome of a
 pending change unknown.

@@ -1,1 +1,1 @@
-"""The controller's half of backups and restores: it plans each step, and asks the leaders to take it. Layer 3."""
+"""The controller's half of backups and restores: it plans each step, and asks the leaders to take it."""

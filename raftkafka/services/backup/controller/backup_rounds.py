@@ -6,7 +6,7 @@
 
 Every few rounds, a merge begins beside the rounds, and replaces small extents by larger ones.
 
-Layer 3, for one term of a controller. Invariant (O13): a round without a complete restore point is a problem in the node's
+Runs for one term of a controller. Invariant (O13): a round without a complete restore point is a problem in the node's
 table.
 """
 

@@ -1,6 +1,6 @@
 """Frees the names that a running restore needs, if empty topics have them.
 
-Layer 3, on the controller. Invariant: a topic is deleted only after all its leaders have confirmed, under the hold, that
+Runs on the controller. Invariant: a topic is deleted only after all its leaders have confirmed, under the hold, that
 it is empty. A topic with records stays open, and the restore waits for the operator.
 """
 

@@ -1,6 +1,6 @@
 """Judges whether a restore point is complete for one topic, although it is partial for the cluster.
 
-Layer 3, on the controller. Invariant: such a restore point keeps all promises of a complete one for that topic. It has
+Runs on the controller. Invariant: such a restore point keeps all promises of a complete one for that topic. It has
 all of the topic's records and all offsets of groups, and every commit of a transaction was held during its cut (O11).
 """
 

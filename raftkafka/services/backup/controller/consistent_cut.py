@@ -1,6 +1,6 @@
 """Takes a *cut*: an end for each log, such that transactions are whole and no group is ahead of a log (O11).
 
-Layer 3, on the controller. All nodes finish each step before the next one begins:
+Runs on the controller. All nodes finish each step before the next one begins:
 
 1. READY finds the nodes that answer, so that no commit waits for a dead one.
 2. HOLD: all transaction coordinators hold back their commits. A transaction is in the cut if its commit was decided before

@@ -3,7 +3,7 @@
 A restore point has a *trail* for each partition. The trail lists *extents*, which are runs of batches in the backup's own
 objects, each packed as a *row*. The older records of a tiered partition are in its remote log, which is checked too.
 
-Layer 3, on the controller. Neighbouring restore points share most of their objects. So the check goes from the newest to the
+Runs on the controller. Neighbouring restore points share most of their objects. So the check goes from the newest to the
 oldest, and reads only what the one before did not have. It changes nothing in the store.
 """
 

@@ -1,6 +1,6 @@
 """The note of a topic's plan on records that were deleted before its restore point, and that an earlier one still has.
 
-Layer 3, on the controller. A restore point has only what the logs had at its moment. The note names the newest earlier one
+Runs on the controller. A restore point has only what the logs had at its moment. The note names the newest earlier one
 that has more, and the plan of that one names the next. Together, they have every record that any usable one has.
 """
 

@@ -1,6 +1,6 @@
 """Asks the leaders which topics are empty, so that a restore can replace them.
 
-Layer 3, on the controller. A topic is *empty* if it has never had a record: all its logs end at offset 0. Invariant:
+Runs on the controller. A topic is *empty* if it has never had a record: all its logs end at offset 0. Invariant:
 silence never passes for an empty log. `metadata/decide/replaced_topics.py` has the steps of a replacement.
 """
 

@@ -1,4 +1,4 @@
-"""Decides when the backup's retention may take effect. Layer 3, for one term of a controller.
+"""Decides when the backup's retention may take effect. Runs for one term of a controller.
 
 A dropped restore point cannot be brought back, and a setting or a clock may be wrong. So a step that drops many restore points
 at once first waits, by the event loop's clock. The wait begins again with each controller.

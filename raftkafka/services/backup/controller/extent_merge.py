@@ -3,7 +3,7 @@
 An *extent* is a run of one partition's batches in an object, and a *trail* lists a partition's extents. Every round of the
 backup adds a small extent for each active partition, in an object that many partitions share.
 
-Layer 3, on the controller. Small extents are merged as they add up. They leave their shared object after a day, because
+Runs on the controller. Small extents are merged as they add up. They leave their shared object after a day, because
 another partition's records in it may be deleted. A compacted log is copied again once it has shrunk.
 """
 

@@ -4,7 +4,7 @@ A position is a consumer group's committed offset in a partition, or a share gro
 saved log of `__consumer_offsets`. That log is replayed and not copied, because this cluster may have live groups or another
 number of its partitions, and the restored topics have new ids.
 
-Layer 3, on the controller. `new_ids` has the id here of each topic that is being restored, by its id in the backup.
+Runs on the controller. `new_ids` has the id here of each topic that is being restored, by its id in the backup.
 A group that has read all restored records moves to the offset of the first new one, so that it has no lag.
 """
 

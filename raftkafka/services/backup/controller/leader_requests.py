@@ -1,4 +1,4 @@
-"""How the controller sends the steps of backups and restores to the leaders of partitions. Layer 3."""
+"""How the controller sends the steps of backups and restores to the leaders of partitions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Answers `rk backup list`: the backups in a store, each with its restore points and its size. Layer 3, on the controller."""
+"""Answers `rk backup list`: the backups in a store, each with its restore points and its size. Runs on the controller."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Tells the object store's garbage collection which objects a backup still needs.
 
-Layer 3, on the controller. Invariant (O9): each restore point continues the one before. So an object that is older than the
+Runs on the controller. Invariant (O9): each restore point continues the one before. So an object that is older than the
 oldest restore point, and that this one does not need, is needed by no other. An object's age is its *generation*: the number
 of the restore point that was next when it was uploaded. A restore point's *floor* is the lowest generation that later
 ones may begin to refer to.

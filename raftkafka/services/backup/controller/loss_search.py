@@ -1,6 +1,6 @@
 """Compares what restore points need with a listing of the store.
 
-Layer 3, on the controller. It reads the restore points, their ledgers, and the manifests, pages and indexes of tiered
+Runs on the controller. It reads the restore points, their ledgers, and the manifests, pages and indexes of tiered
 partitions, but no batches. Neighbouring restore points share most of these, so each is examined once. It changes nothing.
 """
 

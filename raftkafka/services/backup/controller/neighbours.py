@@ -1,6 +1,6 @@
 """Tells the backups of *neighbours*, which are other running clusters, from that of a cluster which this one may replace.
 
-Layer 3, on the controller. Invariant: a cluster counts as running only if a new restore point of it appears during the
+Runs on the controller. Invariant: a cluster counts as running only if a new restore point of it appears during the
 request. A recent one proves nothing: the cluster may have been lost just after it, or its clock may have been ahead.
 """
 

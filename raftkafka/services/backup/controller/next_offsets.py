@@ -1,6 +1,6 @@
 """Chooses the *next offset* of each restored partition: the one that its first new record gets.
 
-Layer 3, on the controller. Invariant (O11): it is above every offset that a topic of this name has had, so a consumer that
+Runs on the controller. Invariant (O11): it is above every offset that a topic of this name has had, so a consumer that
 has kept its position gets every new record. The restore points show most of these offsets. The records after the last one
 are unknown, so a margin stands for them.
 """

@@ -1,6 +1,6 @@
 """Looks now and then for objects that a restore point needs and the store has lost, before a restore meets them.
 
-Layer 3, for one term of a controller. The check covers all restore points that the backup keeps, with their remote logs. It
+Runs for one term of a controller. The check covers all restore points that the backup keeps, with their remote logs. It
 reads no batches, so only `rk backup verify` finds changed bytes in those. A false alarm costs an upload, and deletes nothing.
 """
 

@@ -4,7 +4,7 @@ A restore point has the metadata, and for each partition a *trail*, which lists 
 the trails as a difference to a *ledger*, which is a full copy of earlier ones. It is *complete* if its cut was consistent and
 all its uploads have finished.
 
-Layer 3, for one term of a controller. Invariants: a restore point is written after all that it refers to, and only by the
+Runs for one term of a controller. Invariants: a restore point is written after all that it refers to, and only by the
 owner of the cluster's prefix in the store (O10). Each continues the one before, so what it drops is never needed by a later
 one (O9). Only `load` lists the restore points (O12).
 """

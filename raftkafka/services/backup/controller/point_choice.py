@@ -3,7 +3,7 @@
 Each cluster's backup lies under its own *prefix*, and `own_prefix` is that of this cluster. `at_ms` is the time that the
 operator has asked for, or -1 for the newest restore point.
 
-Layer 3, on the controller. The functions raise ApiError with one line for the operator.
+Runs on the controller. The functions raise ApiError with one line for the operator.
 """
 
 from __future__ import annotations

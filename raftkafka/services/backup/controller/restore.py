@@ -5,7 +5,7 @@
 3. Have the leaders fill the logs from the backup, and move their ends to the chosen offsets.
 4. Add the missing users, ACLs and configs, raise the limits of retention that would delete records, and open all topics.
 
-Layer 3, on the controller. Each step may be repeated, so a new controller, and every retry, begins at the first one.
+Runs on the controller. Each step may be repeated, so a new controller, and every retry, begins at the first one.
 Invariant: no client reads or writes a topic before its records, its groups' offsets and the ACLs are in place.
 """
 

@@ -1,6 +1,6 @@
 """Estimates how long a restore takes, from a sample that the controller downloads for the plan.
 
-Layer 3, on the controller. It changes nothing. A source does not know of another cluster's restore, and may delete its
+Runs on the controller. It changes nothing. A source does not know of another cluster's restore, and may delete its
 restore point after `object.store.delete.delay.ms`. So the plan says if the restore may take longer than that.
 """
 

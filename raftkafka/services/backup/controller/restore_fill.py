@@ -1,4 +1,4 @@
-"""Has the leaders fill the topics of a restore from the backup, in steps of some seconds. Layer 3, on the controller.
+"""Has the leaders fill the topics of a restore from the backup, in steps of some seconds. Runs on the controller.
 
 The restore point has a *trail* for each partition, which says where its batches are in the store. In each step, the
 controller sends each leader the next *pieces*, or byte ranges, to download and append. The leader reports where its logs end.

@@ -1,6 +1,6 @@
 """Foresees what the restored topics will be in this cluster, and whether the disks hold them.
 
-Layer 3, on the controller. It changes nothing. The results are notes for the plan, on which the operator can still act.
+Runs on the controller. It changes nothing. The results are notes for the plan, on which the operator can still act.
 """
 
 from __future__ import annotations

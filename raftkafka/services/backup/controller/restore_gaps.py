@@ -1,6 +1,6 @@
 """Finds and records the *gaps* of a restore: the offsets whose records are in missing or damaged objects.
 
-Layer 3, on the controller. Invariants: a gap is left only with the operator's consent, and only if the controller has seen
+Runs on the controller. Invariants: a gap is left only with the operator's consent, and only if the controller has seen
 the damage itself. A leader skips it only once the metadata names it, so that a failover cannot hide it. The name is kept
 as the `reason` of the topic's mirror state. A later controller reads that text, so its form must never change.
 """

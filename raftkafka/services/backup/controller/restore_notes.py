@@ -1,6 +1,6 @@
 """The notes of a restore's plan: what will be missing or different, and who gets access.
 
-Layer 3, on the controller. The functions read only metadata, and may pause. `image` is that of this cluster.
+Runs on the controller. The functions read only metadata, and may pause. `image` is that of this cluster.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Plans a restore: finds the restore point for a request, and says what a restore of it would bring back.
 
-Layer 3, on the controller. Planning changes nothing. The plan's notes tell the operator where the result will differ from
+Runs on the controller. Planning changes nothing. The plan's notes tell the operator where the result will differ from
 the saved cluster, or from what the request may have meant. A restore never cuts by the timestamps of records:
 `point_choice` takes a restore point by its time, and `consistent_cut` fixed that point's ends when it was saved.
 """

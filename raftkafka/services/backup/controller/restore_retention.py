@@ -4,7 +4,7 @@ Retention does not apply to a closed topic. A topic that would lose records soon
 them, unless the request has set that limit. The plan foresees this for some partitions. The end of the restore decides it
 for all, because records go on ageing while it runs.
 
-Layer 3, on the controller. Retention deletes a log's oldest segment first, so the first record's age protects all records.
+Runs on the controller. Retention deletes a log's oldest segment first, so the first record's age protects all records.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 A follower appends whatever its leader has. So before each step, the controller asks the brokers for their free space, and
 hands out only pieces that fit on the disks of all replicas. A leader also checks its own disk at each append.
 
-Layer 3, on the controller. Invariant: a step leaves each disk its margin, also once lagging followers have caught up.
+Runs on the controller. Invariant: a step leaves each disk its margin, also once lagging followers have caught up.
 """
 
 from __future__ import annotations

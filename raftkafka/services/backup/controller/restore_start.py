@@ -1,6 +1,6 @@
 """Begins a restore: checks and plans the request, records the restore in the metadata, and creates its topics closed.
 
-Layer 3, on the controller. Once the metadata has the restore, `restore.Restorer` carries it out on whichever node is the
+Runs on the controller. Once the metadata has the restore, `restore.Restorer` carries it out on whichever node is the
 controller.
 """
 

@@ -1,6 +1,6 @@
 """Lets callers ask for a round of the backup ahead of its time, and learn the result.
 
-Layer 3, for one term of a controller. Invariant: a caller is answered by a round that began after its call, because an
+Runs for one term of a controller. Invariant: a caller is answered by a round that began after its call, because an
 earlier cut may lack its records. Only one round runs at a time, and all callers that arrive meanwhile share the next one.
 """
 

@@ -1,6 +1,6 @@
 """Keeps the rounds from building on objects that the store has lost, or may have lost.
 
-Layer 3, for one term of a controller. Invariant: after a takeover, no restore point is complete until the store has been
+Runs for one term of a controller. Invariant: after a takeover, no restore point is complete until the store has been
 seen to have all that it refers to. The backup's own objects are replaced by the same round. A remote log stays *in doubt*
 until its leader has uploaded the lost records again, the objects are back, or the records are deleted.
 """

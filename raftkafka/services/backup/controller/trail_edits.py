@@ -1,4 +1,4 @@
-"""The changes that a round makes to *trails*, which list where a partition's batches are in the store. Layer 3, pure."""
+"""The changes that a round makes to *trails*, which list where a partition's batches are in the store. Pure."""
 
 from __future__ import annotations
 

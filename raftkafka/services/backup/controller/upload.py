@@ -1,4 +1,4 @@
-"""Has the leaders upload the batches that a backup lacks, in steps of some seconds. Layer 3, on the controller.
+"""Has the leaders upload the batches that a backup lacks, in steps of some seconds. Runs on the controller.
 
 A partition's *trail* lists its *extents*, which are the runs of its batches in the store. Each step asks the leaders for the
 batches after the last extents, and appends the new extents to the trails.

@@ -1,6 +1,6 @@
 """Answers `rk backup verify`: runs a check of a backup's objects in the background, and reports on it.
 
-Layer 3, on the controller. A check may take hours, so the client repeats its request until the response is the last one.
+Runs on the controller. A check may take hours, so the client repeats its request until the response is the last one.
 If the cluster's own backup is damaged, its next round uploads again what the damaged objects held.
 """
 

@@ -1,1 +1,1 @@
-"""The leaders' half of backups and restores: the steps that read or write a partition's log. Layer 3."""
+"""The leaders' half of backups and restores: the steps that read or write a partition's log."""

@@ -1,6 +1,6 @@
 """Holds back compaction, so that it does not change records which the backup has yet to save.
 
-A *cut* is the moment at which the backup notes the ends of all logs. Layer 3, on a partition's leader. Invariant (O11):
+A *cut* is the moment at which the backup notes the ends of all logs. Runs on a partition's leader. Invariant (O11):
 compaction stays below what was stable at the cut before the last. So it removes nothing that the backup has yet to read, and
 no value because of a transaction that a restore aborts. A brake releases itself, so a dead store never fills a disk.
 """

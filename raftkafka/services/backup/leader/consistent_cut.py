@@ -3,7 +3,7 @@
 The controller leads all nodes through the steps together. Each node holds back the commits of its transaction coordinator,
 notes the high watermarks of the logs that it leads, and then releases the commits and reports.
 
-Layer 3. Invariant (O11): the ends of `__consumer_offsets` and of schedules are noted before all others, and both within the
+Invariant (O11): the ends of `__consumer_offsets` and of schedules are noted before all others, and both within the
 hold. So no group is ahead of a log, and no schedule counts a record as delivered that its target lacks.
 """
 

@@ -2,7 +2,7 @@
 
 A position is a consumer group's committed offset in a partition, or a share group's state of it.
 
-Layer 3. Invariant: only positions in topics that are still being restored are written. No consumer can have read those or
+Invariant: only positions in topics that are still being restored are written. No consumer can have read those or
 committed there, so nothing is overwritten, even in a group that has members.
 """
 

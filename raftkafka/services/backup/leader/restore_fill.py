@@ -1,7 +1,7 @@
 """A leader's part in a restore: it downloads batches from the backup, and appends them to the logs that it leads.
 
 Each request of the controller is one *step* of a few seconds. It names *pieces*, which are byte ranges of the backup's
-objects. Layer 3. The logs are the only state, so any step may be repeated, also on another leader.
+objects. The logs are the only state, so any step may be repeated, also on another leader.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Appends a backup's batches to one log that is being restored, and completes the log once it has them all.
 
-Layer 3, on the partition's leader, where `restore_fill.py` calls it. Invariants: batches keep their offsets and bytes, except
+Runs on the partition's leader, where `restore_fill.py` calls it. Invariants: batches keep their offsets and bytes, except
 for the leader epoch. A transaction that is open at the end is committed only if the restore point says so (O11).
 """
 

@@ -3,7 +3,7 @@
 Each request is one *step* of a few seconds. The response lists the new *extents*: which offsets are now at which position
 of which object. The node keeps no state of the backup, except that compaction waits for a log that is being read.
 
-Layer 3. Invariants: only committed, verified batches are uploaded (O1): a range ends at a cut's high watermark, and
+Invariants: only committed, verified batches are uploaded (O1): a range ends at a cut's high watermark, and
 the log's reads verify checksums. The small extents of all partitions share objects,
 so the number of requests to the store grows with the bytes and not with the partitions (O12).
 """

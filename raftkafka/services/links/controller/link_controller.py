@@ -1,6 +1,6 @@
 """The controller's work for one link: duties that follow the source's topics, groups, configs, ACLs and quotas.
 
-Layer 3. Each round derives its changes from the source and the image, so a new controller simply begins again.
+Each round derives its changes from the source and the image, so a new controller simply begins again.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Repeats one part of the controller's work for a link, and keeps its problems in the node's table.
 
-Layer 3. Invariant: the link's description has every problem of a duty at once. The cluster's health gets only those that
+Invariant: the link's description has every problem of a duty at once. The cluster's health gets only those that
 last, that concern an active link, and that say more than the problem of an unreachable source (`status/link_watch`).
 """
 

@@ -1,4 +1,4 @@
-"""Which topics, groups and ACLs the patterns of a link select. Layer 3."""
+"""Which topics, groups and ACLs the patterns of a link select."""
 
 from __future__ import annotations
 

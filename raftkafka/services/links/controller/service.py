@@ -1,4 +1,4 @@
-"""The controller's service for links: serves their requests, and runs a `LinkController` for each link. Layer 3."""
+"""The controller's service for links: serves their requests, and runs a `LinkController` for each link."""
 
 from __future__ import annotations
 

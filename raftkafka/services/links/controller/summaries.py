@@ -1,4 +1,4 @@
-"""Keeps what a link says about many topics or groups short. Layer 3, pure."""
+"""Keeps what a link says about many topics or groups short. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The leaders' half of links: copies the records of mirrored partitions. Layer 3.
+"""The leaders' half of links: copies the records of mirrored partitions.
 
 From the top: `copiers` (one for the node), `link_copier` (one for each link), `fetcher` and `broker_copies` (one for each
 broker of the source), and `partition_copy` (one for each partition).

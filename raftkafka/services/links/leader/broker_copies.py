@@ -1,4 +1,4 @@
-"""Gives the source's answers to copies, and keeps what the fetches have shown about each. Layer 3.
+"""Gives the source's answers to copies, and keeps what the fetches have shown about each.
 
 Invariant: the failure of one copy stops no other.
 """

@@ -1,6 +1,6 @@
 """Stores the offsets that a link brings, at the coordinators of their groups.
 
-Layer 3. Invariant: a link never undoes what a group has done here. A group with members keeps its offsets, and one that
+Invariant: a link never undoes what a group has done here. A group with members keeps its offsets, and one that
 has read here only moves forward.
 """
 

@@ -1,6 +1,6 @@
 """All copies on this node: starts and ends them as roles and links change, and reports them to the controller.
 
-Layer 3. Invariant: a copy lasts for one leader epoch and one version of its topic's mirror state.
+Invariant: a copy lasts for one leader epoch and one version of its topic's mirror state.
 """
 
 from __future__ import annotations

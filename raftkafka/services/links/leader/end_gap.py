@@ -1,4 +1,4 @@
-"""Finds out whether a source's log has no batch between the end of a copy and its own end. Layer 3.
+"""Finds out whether a source's log has no batch between the end of a copy and its own end.
 
 Compaction can remove the last batches of a log, and some services end one with batches that no consumer gets. An empty
 answer does not show that: a quota, a response that other partitions fill, and a slow read from a storage tier look the

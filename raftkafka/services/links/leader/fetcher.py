@@ -1,6 +1,6 @@
 """Fetches the partitions that this node copies from one broker of the source, in one session.
 
-Layer 3. The next fetch runs while the previous one is replicated and synced. A partition whose replicas fall further
+The next fetch runs while the previous one is replicated and synced. A partition whose replicas fall further
 behind leaves the session until they have caught up, so the link cannot push a follower out of the ISR. One that the
 broker passes over leaves it for `stragglers`, so it cannot hold up the others.
 """

@@ -1,6 +1,6 @@
 """Copies the partitions that this node leads for one link: finds their leaders at the source, and hands them to fetchers.
 
-Layer 3. A copy that fails comes back here, and is verified again when it is handed out (L7). Its problem stays with the
+A copy that fails comes back here, and is verified again when it is handed out (L7). Its problem stays with the
 copy: the controller collects those of all nodes, and enters them into its table as one problem of the link.
 """
 

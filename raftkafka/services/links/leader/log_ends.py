@@ -1,4 +1,4 @@
-"""Reads the last batch of many logs. Layer 3."""
+"""Reads the last batch of many logs."""
 
 from __future__ import annotations
 

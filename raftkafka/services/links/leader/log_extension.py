@@ -1,4 +1,4 @@
-"""Extends the log of a copy across the offsets that its source no longer has, with fillers and abort markers. Layer 3."""
+"""Extends the log of a copy across the offsets that its source no longer has, with fillers and abort markers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Aborts the open transactions of a copy whose markers the source no longer has. Layer 3. `transactions_in_gaps` says why that is safe."""
+"""Aborts the open transactions of a copy whose markers the source no longer has. `transactions_in_gaps` says why that is safe."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tells whether a copy of a compacted partition may miss a tombstone. Layer 3.
+"""Tells whether a copy of a compacted partition may miss a tombstone.
 
 A copy is *complete since* the latest time at which the source had an end that the copy has reached. Every offset that it
 lacks was written later, and a tombstone lasts for `delete.retention.ms`, so until then no gap can hide one. Neither can a

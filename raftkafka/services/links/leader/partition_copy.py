@@ -1,6 +1,6 @@
 """The copy of one source partition, for one leadership of its replica here.
 
-Layer 3. The log is its only lasting state. Invariants:
+The log is its only lasting state. Invariants:
 
 - L1: batches keep their offsets and bytes.
 - L7: after any change of leader on either side, nothing is appended or deleted before the source has returned this log's

@@ -1,4 +1,4 @@
-"""Looks after the copies of one link that receive nothing, which a fetch session does not even mention. Layer 3.
+"""Looks after the copies of one link that receive nothing, which a fetch session does not even mention.
 
 For a compacted partition that is idle, it confirms that the copy is still complete. For one that stands still before the
 source's end, it finds out whether only a gap is left.

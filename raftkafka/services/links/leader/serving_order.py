@@ -1,6 +1,6 @@
 """Notices the copies that a broker of the source passes over.
 
-Layer 3. A broker serves the partitions of a session in turn, and one that has been served goes last. A copy that is
+A broker serves the partitions of a session in turn, and one that has been served goes last. A copy that is
 behind has therefore been passed over if another one is served twice meanwhile, or if whole responses are empty.
 """
 

@@ -1,4 +1,4 @@
-"""Names the reason why a copy does not advance, if its leader knows one. Layer 3. The copy clears it when it advances."""
+"""Names the reason why a copy does not advance, if its leader knows one. The copy clears it when it advances."""
 
 from __future__ import annotations
 

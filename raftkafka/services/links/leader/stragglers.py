@@ -1,6 +1,6 @@
 """Reads the partitions that a broker of the source passes over in the session, on a connection of their own.
 
-Layer 3. Kafka answers without records and without an error if a read from tiered storage takes too long. Such a
+Kafka answers without records and without an error if a read from tiered storage takes too long. Such a
 partition delays each response, and can use up its size limit or its only remote read. Here it comes first in a request,
 with ever smaller sizes. It returns to the session, with that size, as soon as it gets records.
 """

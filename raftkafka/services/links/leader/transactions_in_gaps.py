@@ -1,6 +1,6 @@
 """Finds the open transactions of a copy whose markers may have been in offsets that the source no longer has.
 
-Layer 3. Without its marker, a transaction would stay open for good, or take the outcome of its producer's next one.
+Without its marker, a transaction would stay open for good, or take the outcome of its producer's next one.
 
 Compaction removes a marker no sooner than `delete.retention.ms` after the last batch of its transaction. A copy therefore
 cannot miss the marker of a transaction that the source has lately shown a batch of. If the source has none of the copied

@@ -1,1 +1,1 @@
-"""`rk cluster balance`, `drain` and `remove`. Layer 5."""
+"""`rk cluster balance`, `drain` and `remove`."""

@@ -1,4 +1,4 @@
-"""`rk cluster balance`, `drain` and `remove`: give the controller a goal, print its plan and wait for it. Layer 5."""
+"""`rk cluster balance`, `drain` and `remove`: give the controller a goal, print its plan and wait for it."""
 
 from __future__ import annotations
 

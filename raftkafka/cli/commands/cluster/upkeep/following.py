@@ -1,4 +1,4 @@
-"""Waits for a goal of the controller, and shows its progress on stderr. Layer 5.
+"""Waits for a goal of the controller, and shows its progress on stderr.
 
 The wait has no limit, because copying may take hours. It outlasts a failover and the loss of the bootstrap server.
 """

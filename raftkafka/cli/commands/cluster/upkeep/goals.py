@@ -1,4 +1,4 @@
-"""The three goals of `rk cluster`: how each is started and withdrawn, and how to tell that it is reached. Layer 5.
+"""The three goals of `rk cluster`: how each is started and withdrawn, and how to tell that it is reached.
 
 A goal disappears from the controller's list when it is reached, and also when another client cancels it. So a goal counts
 as reached only if the controller confirms its result.

@@ -1,4 +1,4 @@
-"""Plans, goals and progress as text and as JSON. Layer 5."""
+"""Plans, goals and progress as text and as JSON."""
 
 from __future__ import annotations
 

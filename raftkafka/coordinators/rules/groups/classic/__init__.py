@@ -1,1 +1,1 @@
-"""Classic groups, in which one member assigns the partitions. Layer 1, pure."""
+"""Classic groups, in which one member assigns the partitions. Pure."""

@@ -1,4 +1,4 @@
-"""The timeouts of one classic group, in loop time. Layer 1, pure."""
+"""The timeouts of one classic group, in loop time. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""JoinGroup in a classic group: admits new, known and static members. Layer 1, pure."""
+"""JoinGroup in a classic group: admits new, known and static members. Pure."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The members of one group, and how they vote for a protocol.
 
-Layer 1, pure. Invariant: `_votes` counts, for each protocol, the members that support it, and `joining` those with a
+Pure. Invariant: `_votes` counts, for each protocol, the members that support it, and `joining` those with a
 pending join. Checks over all members therefore need no scan, which matters when thousands join in a row.
 """
 

@@ -1,6 +1,6 @@
 """The membership of one classic group: its members, generation and pending requests.
 
-Layer 1, pure. Kafka's protocol (KIP-62, 134, 345, 394, 559, 800, 814) as a state machine: a request and the time go in,
+Pure. Kafka's protocol (KIP-62, 134, 345, 394, 559, 800, 814) as a state machine: a request and the time go in,
 effects come out. Invariants: a generation has one leader and one assignment, and is Stable only once that is stored
 (I12). Once a generation is decided, commits and heartbeats of older ones are rejected (I11). Every ticket is answered
 exactly once.

@@ -1,4 +1,4 @@
-"""Collects the effects of one step of a classic group. Layer 1, pure."""
+"""Collects the effects of one step of a classic group. Pure."""
 
 from __future__ import annotations
 

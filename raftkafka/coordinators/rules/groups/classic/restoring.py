@@ -1,4 +1,4 @@
-"""Builds a classic group that already has members: from the log, or from a consumer group. Layer 1, pure."""
+"""Builds a classic group that already has members: from the log, or from a consumer group. Pure."""
 
 from __future__ import annotations
 

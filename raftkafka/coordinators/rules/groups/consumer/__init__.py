@@ -1,1 +1,1 @@
-"""Consumer groups whose partitions the coordinator assigns (KIP-848). Layer 1, pure."""
+"""Consumer groups whose partitions the coordinator assigns (KIP-848). Pure."""

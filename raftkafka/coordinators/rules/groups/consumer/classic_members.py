@@ -1,6 +1,6 @@
 """Serves members with the classic protocol inside a consumer group, during a migration.
 
-Layer 1, pure. None of them is the leader. JoinGroup reports the owned partitions and returns the member epoch as the
+Pure. None of them is the leader. JoinGroup reports the owned partitions and returns the member epoch as the
 generation, SyncGroup returns the assignment, and Heartbeat asks for a new join when there is something to give up or
 to take. Every function raises ApiError for a request that it refuses, and then changes nothing.
 """

@@ -1,6 +1,6 @@
 """The records of consumer groups in Kafka's binary format, which tools read.
 
-Layer 1, pure; may pause. A key is its type, the group id and perhaps a subject. A value is version 0, which is flexible.
+Pure; may pause. A key is its type, the group id and perhaps a subject. A value is version 0, which is flexible.
 The layouts are Kafka's `ConsumerGroup*Key.json` and `ConsumerGroup*Value.json`.
 """
 

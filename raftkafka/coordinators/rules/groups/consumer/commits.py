@@ -1,6 +1,6 @@
 """Who may commit and fetch the offsets of a consumer group.
 
-Layer 1, pure. Invariant (G3): a commit with an epoch from before the partition's last grant is refused.
+Pure. Invariant (G3): a commit with an epoch from before the partition's last grant is refused.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Describes a consumer group as it is at the call. Layer 1, pure; may pause."""
+"""Describes a consumer group as it is at the call. Pure; may pause."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """What a ConsumerGroupHeartbeat may say, and what it does to a group.
 
-Layer 1, pure. Invariants: a refused heartbeat changes no member, and a lost response or a repeated request fences no
+Pure. Invariants: a refused heartbeat changes no member, and a lost response or a repeated request fences no
 member (G5).
 """
 

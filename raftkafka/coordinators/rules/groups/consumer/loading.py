@@ -1,6 +1,6 @@
 """Rebuilds a consumer group from the last value of each of its keys.
 
-Layer 1, pure; may pause. Invariant (G9): the order of the records does not matter, because compaction keeps only the last
+Pure; may pause. Invariant (G9): the order of the records does not matter, because compaction keeps only the last
 of each key. Nothing here raises: a record without its subject is left over, and gets a tombstone.
 """
 

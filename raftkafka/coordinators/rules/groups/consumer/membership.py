@@ -1,6 +1,6 @@
 """The membership of one consumer group: its members, its two epochs, and the steps that change them.
 
-Layer 1, pure; only `reconcile` pauses. A step changes the state at once and leaves records for `take_records`. The caller
+Pure; only `reconcile` pauses. A step changes the state at once and leaves records for `take_records`. The caller
 stores them in that order, and tells a client nothing that rests on records before they are committed. Invariants: the
 epochs only rise (G2), and an instance id has one member (G7).
 """

@@ -1,6 +1,6 @@
 """Turns a classic group with members into a consumer group, and back.
 
-Layer 1, pure; may pause. Each function builds the new membership beside the old one, and returns None if the old one has
+Pure; may pause. Each function builds the new membership beside the old one, and returns None if the old one has
 changed meanwhile. Invariant (G8): whatever a member may still be reading stays its own.
 
 The record that makes the new kind valid follows all records that it needs, and precedes the tombstones of the old kind.

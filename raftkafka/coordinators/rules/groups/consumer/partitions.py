@@ -1,6 +1,6 @@
 """Sets of partitions, by topic id, and the topics that exist.
 
-Layer 1, pure. Invariant: no mapping has a topic without partitions, so equal sets are equal mappings. They are values,
+Pure. Invariant: no mapping has a topic without partitions, so equal sets are equal mappings. They are values,
 and nothing changes them. A member may have 10,000 topics, so the operations may pause, and copy no set that stays as it
 is.
 """

@@ -1,6 +1,6 @@
 """Moves one member a step towards its target.
 
-Layer 1, pure; may pause. Invariants: a partition is granted only while no other member holds it (G1), and a partition that stays in
+Pure; may pause. Invariants: a partition is granted only while no other member holds it (G1), and a partition that stays in
 the target is never revoked (G6).
 
 A member lists the partitions that it has *applied*, and librdkafka may list none long after it has received some. The

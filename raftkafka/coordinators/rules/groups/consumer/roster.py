@@ -1,6 +1,6 @@
 """The members of a consumer group, with the indexes that spare a request any scan of them.
 
-Layer 1, pure. Invariant: the indexes count the current profiles and holdings, so only `Roster` changes these.
+Pure. Invariant: the indexes count the current profiles and holdings, so only `Roster` changes these.
 """
 
 from __future__ import annotations

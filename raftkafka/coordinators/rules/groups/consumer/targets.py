@@ -1,6 +1,6 @@
 """Computes the target of a consumer group, and notices when its topics have changed.
 
-Layer 1, pure; may pause. Both work on the group as it is at the call, and on the topics as they find them.
+Pure; may pause. Both work on the group as it is at the call, and on the topics as they find them.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The stored state of a consumer group. Each value is one record of `__consumer_offsets`. Layer 1, pure."""
+"""The stored state of a consumer group. Each value is one record of `__consumer_offsets`. Pure."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Layer 1, pure: what the coordinator knows of a share group (KIP-932)."""
+"""What the coordinator knows of a share group (KIP-932). Pure."""

@@ -1,6 +1,6 @@
 """The assignor `simple`: each member reads all partitions of its subscription, so that a free worker finds any job.
 
-Layer 1, pure; may pause. Locks keep deliveries safe, so an assignment only bounds the cost: a broker keeps a row for each
+Pure; may pause. Locks keep deliveries safe, so an assignment only bounds the cost: a broker keeps a row for each
 partition of each member. A team with more than `SEATS_MAX` such rows is *large*. Each of its members reads its even part
 of the partitions, some that its id selects, and the *crowded* ones. Invariant: each partition has a member.
 """

@@ -1,6 +1,6 @@
 """The change records that follow the whole state of one share-partition in the log.
 
-Layer 1, pure; nothing here pauses. Their keys count from 0 after each whole state, so compaction bounds them. A key
+Pure; nothing here pauses. Their keys count from 0 after each whole state, so compaction bounds them. A key
 may still hold a change of an earlier state, which loading recognizes by its claim and its base.
 """
 

@@ -1,6 +1,6 @@
 """Rebuilds a share group from the last value of each of its keys.
 
-Layer 1, pure; may pause. After compaction the records come in any order, so the group is built only at the end.
+Pure; may pause. After compaction the records come in any order, so the group is built only at the end.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """One share group at its coordinator: its members, its epoch, and the states of its partitions.
 
-Layer 1, pure. A step changes the state at once and leaves records for `take_records`, as in `ConsumerMembership`.
+Pure. A step changes the state at once and leaves records for `take_records`, as in `ConsumerMembership`.
 Invariant: the group epoch rises whenever an assignment may change.
 """
 

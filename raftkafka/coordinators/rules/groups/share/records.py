@@ -1,6 +1,6 @@
 """The records of share groups in `__consumer_offsets` (docs/design/share-groups.md).
 
-Layer 1, pure; may pause. Their types are raftkafka's own, so Kafka's tools skip them. A key is its type and the group id,
+Pure; may pause. Their types are raftkafka's own, so Kafka's tools skip them. A key is its type and the group id,
 followed by a member id, a topic id, a topic id and a partition, or those two and a sequence number. A value is version 0,
 which is flexible.
 """

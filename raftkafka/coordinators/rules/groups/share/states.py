@@ -1,6 +1,6 @@
 """The stored states of one share group's partitions, and the topics that the group knows.
 
-Layer 1, pure; nothing here pauses. Each change adds its record to `out`. Invariant (S6): a new claim, a reset or a
+Pure; nothing here pauses. Each change adds its record to `out`. Invariant (S6): a new claim, a reset or a
 deletion voids every earlier claim, and only the current claim changes a state. In memory every state is whole.
 """
 

@@ -1,1 +1,1 @@
-"""Copies a source's topics, configs, group offsets, ACLs and quotas. Layer 3."""
+"""Copies a source's topics, configs, group offsets, ACLs and quotas."""

@@ -1,4 +1,4 @@
-"""Says in sentences how the ACLs and quotas here differ from those of a source. Layer 3, pure.
+"""Says in sentences how the ACLs and quotas here differ from those of a source. Pure.
 
 In each function, `noun` is "ACL" or "quota". The source chooses the names in the sentences, so their length is bounded.
 """

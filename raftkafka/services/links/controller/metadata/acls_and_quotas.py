@@ -1,6 +1,6 @@
 """Follows the ACLs and quotas of a source.
 
-Layer 3. Invariants: a link removes only what its source has had. It changes nothing on the word of one broker, whose
+Invariants: a link removes only what its source has had. It changes nothing on the word of one broker, whose
 ACLs and quotas may be out of date.
 """
 

@@ -1,4 +1,4 @@
-"""Translates the configs of a source's topic into those of its mirror. Layer 3, pure."""
+"""Translates the configs of a source's topic into those of its mirror. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decides which topics that exist here may become mirrors. Layer 3. Invariant: such a log is a prefix of the source's."""
+"""Decides which topics that exist here may become mirrors. Invariant: such a log is a prefix of the source's."""
 
 from __future__ import annotations
 

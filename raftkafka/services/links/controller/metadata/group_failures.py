@@ -1,6 +1,6 @@
 """Judges the failures of one kind of request about groups: is each a note, a problem, or a reason for a promotion to wait?
 
-Layer 3, pure. Invariant: every failure holds up a promotion, unless the source says that it lacks the request, or the
+Pure. Invariant: every failure holds up a promotion, unless the source says that it lacks the request, or the
 link's options do without it. No problem is kept here. The duty enters them into the node's table.
 """
 

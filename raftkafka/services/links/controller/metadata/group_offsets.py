@@ -1,6 +1,6 @@
 """Follows the offsets and configs of a source's groups.
 
-Layer 3. Invariant (L5): no offset is stored beyond what is committed here. A group that is ahead of the copy gets the
+Invariant (L5): no offset is stored beyond what is committed here. A group that is ahead of the copy gets the
 high watermark, and its own offset once the copy has passed it.
 """
 

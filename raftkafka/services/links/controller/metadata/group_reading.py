@@ -1,6 +1,6 @@
 """Finds the selected groups of a source, and reads their offsets.
 
-Layer 3. Invariant: a group that has had offsets is read until its coordinator says that it has none, even if no broker
+Invariant: a group that has had offsets is read until its coordinator says that it has none, even if no broker
 lists it.
 """
 

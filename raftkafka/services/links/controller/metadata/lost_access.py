@@ -1,4 +1,4 @@
-"""Predicts who loses access to this cluster's own resources when a link adds the ACLs of its source. Layer 3, pure.
+"""Predicts who loses access to this cluster's own resources when a link adds the ACLs of its source. Pure.
 
 A link never holds back a denial: beside the copied ALLOW entries, that would give more access than the source does. So the
 operator is told before the link exists. The prediction errs towards a warning, because it does not compare hosts.

@@ -1,4 +1,4 @@
-"""Sends copied offsets to the coordinators of their groups here, in requests of bounded size. Layer 3."""
+"""Sends copied offsets to the coordinators of their groups here, in requests of bounded size."""
 
 from __future__ import annotations
 

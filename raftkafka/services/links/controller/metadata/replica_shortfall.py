@@ -1,4 +1,4 @@
-"""Notes the mirrored topics that have fewer replicas than at the source. Layer 3.
+"""Notes the mirrored topics that have fewer replicas than at the source.
 
 A link does not add them, because an operator may have chosen fewer.
 """

@@ -1,4 +1,4 @@
-"""Decides whether a mirror is tiered, and with which configs. Layer 3.
+"""Decides whether a mirror is tiered, and with which configs.
 
 Invariant: a link never switches tiering off. The store here may have the only copy of records that the source still has.
 """

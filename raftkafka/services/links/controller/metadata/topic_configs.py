@@ -1,4 +1,4 @@
-"""Follows the configs of a source's topics, as far as it tells them. Layer 3.
+"""Follows the configs of a source's topics, as far as it tells them.
 
 Invariant: what the source does not tell changes no config here, and never makes a new mirror delete records.
 """

@@ -1,4 +1,4 @@
-"""Follows the topics of a source: creates and grows their mirrors. Layer 3.
+"""Follows the topics of a source: creates and grows their mirrors.
 
 Invariant: a selected topic that lacks a mirror or partitions is in `incomplete`, and after `follow` has a refusal.
 """

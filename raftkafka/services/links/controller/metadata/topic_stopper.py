@@ -1,6 +1,6 @@
 """Stops the topics whose source no longer continues the copy, and flags those that may miss tombstones.
 
-Layer 3. Invariant (L7): a healthy topic is never stopped. Other records at a copied offset are proof. A missing topic,
+Invariant (L7): a healthy topic is never stopped. Other records at a copied offset are proof. A missing topic,
 another topic id or a shorter log may also come from a broker that is starting or cut off, so they must last for a while,
 and the source's brokers must agree.
 """

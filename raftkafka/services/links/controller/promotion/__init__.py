@@ -1,1 +1,1 @@
-"""Opens the topics of a link for writes. Layer 3."""
+"""Opens the topics of a link for writes."""

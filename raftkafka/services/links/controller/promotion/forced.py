@@ -1,6 +1,6 @@
 """A promotion by force, which needs neither the source nor all nodes here.
 
-Layer 3. Invariants: each log is a prefix of the source's, and a topic opens only if every replica that could be elected
+Invariants: each log is a prefix of the source's, and a topic opens only if every replica that could be elected
 has exactly that prefix and its abort markers (L2, L6). The other topics stay sealed until the request is repeated.
 """
 

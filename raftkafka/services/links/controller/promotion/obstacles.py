@@ -1,4 +1,4 @@
-"""Why topics that are sealed by force cannot open, and whether waiting helps. Layer 3, pure."""
+"""Why topics that are sealed by force cannot open, and whether waiting helps. Pure."""
 
 from __future__ import annotations
 

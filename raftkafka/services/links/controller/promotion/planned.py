@@ -1,6 +1,6 @@
 """A promotion whose source answers.
 
-Layer 3. Invariants (L3, L4): each log then has all records of the source, and each group the source's last offsets.
+Invariants (L3, L4): each log then has all records of the source, and each group the source's last offsets.
 """
 
 from __future__ import annotations

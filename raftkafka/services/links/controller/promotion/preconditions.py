@@ -1,4 +1,4 @@
-"""The conditions of a promotion. Layer 3. Each check raises ApiError, with a retriable code if waiting can help."""
+"""The conditions of a promotion. Each check raises ApiError, with a retriable code if waiting can help."""
 
 from __future__ import annotations
 

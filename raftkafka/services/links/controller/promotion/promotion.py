@@ -1,6 +1,6 @@
 """Opens mirrored topics for writes (docs/design/links.md).
 
-Layer 3. The topics are first sealed, so that their logs end for good, and opened only if the leaders that have reported
+The topics are first sealed, so that their logs end for good, and opened only if the leaders that have reported
 those ends still lead. Invariants (L6, L9): no transaction of the source stays open, and new producer ids lie above all
 of the source's.
 """

@@ -1,1 +1,1 @@
-"""Measures and describes the progress of a link. Layer 3."""
+"""Measures and describes the progress of a link."""

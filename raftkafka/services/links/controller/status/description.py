@@ -1,6 +1,6 @@
 """Describes a link from the image and from what its controller has seen last.
 
-Layer 3. Invariants (L15, L16): a lag of 0 means that nothing is missing, and a partition that stands still has a problem.
+Invariants (L15, L16): a lag of 0 means that nothing is missing, and a partition that stands still has a problem.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """How far the copies of one link have come: asks the leaders here and at the source.
 
-Layer 3. All of it is soft state, which a new controller gathers again.
+All of it is soft state, which a new controller gathers again.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Tells the node's table of problems when an active link does not copy: its source is away, a topic is stopped, or a copy
 stands still.
 
-Layer 3. These jobs ask nothing themselves. They read what the link's duties have seen, so they work while those hang.
+These jobs ask nothing themselves. They read what the link's duties have seen, so they work while those hang.
 """
 
 from __future__ import annotations

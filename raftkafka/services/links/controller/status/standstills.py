@@ -1,6 +1,6 @@
 """Says why the copy of a partition does not advance, from what the controller has seen last.
 
-Layer 3. Invariant (L15): a partition that stands still has a reason, even if neither side reports an error.
+Invariant (L15): a partition that stands still has a reason, even if neither side reports an error.
 """
 
 from __future__ import annotations

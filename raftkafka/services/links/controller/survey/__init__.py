@@ -1,4 +1,4 @@
-"""Examines a source before or while it is linked. Layer 3. It changes nothing.
+"""Examines a source before or while it is linked. It changes nothing.
 
 It says what cannot be copied, what would hold up the promotion, and what would fail afterwards. `steps` runs the other
 modules, each of which has one subject.

@@ -1,4 +1,4 @@
-"""Which ACLs and quotas do not follow, and which users need a new password here. Layer 3."""
+"""Which ACLs and quotas do not follow, and which users need a new password here."""
 
 from __future__ import annotations
 

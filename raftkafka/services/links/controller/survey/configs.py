@@ -1,4 +1,4 @@
-"""How a mirror would differ from its topic at the source, in its configs and its replicas. Layer 3."""
+"""How a mirror would differ from its topic at the source, in its configs and its replicas."""
 
 from __future__ import annotations
 

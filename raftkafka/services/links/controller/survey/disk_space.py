@@ -1,6 +1,6 @@
 """Whether the logs of the selected topics fit on the disks here.
 
-Layer 3. It reports only what cannot fit: the source does not tell the size of its remote records, and disks that share their
+It reports only what cannot fit: the source does not tell the size of its remote records, and disks that share their
 space count twice.
 """
 

@@ -1,4 +1,4 @@
-"""Collects the findings of a survey, and joins those that differ only in the name that they concern. Layer 3, pure."""
+"""Collects the findings of a survey, and joins those that differ only in the name that they concern. Pure."""
 
 from __future__ import annotations
 

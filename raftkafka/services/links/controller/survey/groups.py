@@ -1,4 +1,4 @@
-"""Whether the offsets and configs of the source's groups follow, and whether the groups can run here. Layer 3."""
+"""Whether the offsets and configs of the source's groups follow, and whether the groups can run here."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which settings of the source's brokers allow more than ours do. Layer 3. Broker configs do not follow.
+"""Which settings of the source's brokers allow more than ours do. Broker configs do not follow.
 
 Only settings whose default here is at least that of every release of Kafka are compared, so two clusters with their
 defaults give no finding.

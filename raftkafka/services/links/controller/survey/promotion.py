@@ -1,4 +1,4 @@
-"""What would refuse a promotion, keep it waiting, or make its writers pause for long. Layer 3.
+"""What would refuse a promotion, keep it waiting, or make its writers pause for long.
 
 These are warnings, because none of them prevents a link.
 """

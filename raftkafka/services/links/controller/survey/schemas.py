@@ -1,4 +1,4 @@
-"""Which schemas of the source's registry cannot be parsed here. Layer 3. The link copies them all the same."""
+"""Which schemas of the source's registry cannot be parsed here. The link copies them all the same."""
 
 from __future__ import annotations
 

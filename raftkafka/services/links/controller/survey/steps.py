@@ -1,6 +1,6 @@
 """Runs the steps of a survey side by side.
 
-Layer 3. Invariant: only Metadata, ListOffsets and Fetch can fail a survey. Each step with another request has its own
+Invariant: only Metadata, ListOffsets and Fetch can fail a survey. Each step with another request has its own
 connections and its own deadline, because a source may ignore that request or close the connection.
 """
 

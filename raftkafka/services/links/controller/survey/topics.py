@@ -1,4 +1,4 @@
-"""Whether the selected topics exist, can be read and can get mirrors. Layer 3. It needs only the required requests."""
+"""Whether the selected topics exist, can be read and can get mirrors. It needs only the required requests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The coordinator's assignors, `uniform` and `range`. Layer 1, pure; they may pause.
+"""The coordinator's assignors, `uniform` and `range`. Pure; they may pause.
 
 Invariant: every partition of a subscribed topic is in the target of exactly one subscriber. The result depends neither
 on the order of the members and topics nor on hash values.

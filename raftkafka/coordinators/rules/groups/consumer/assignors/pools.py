@@ -1,4 +1,4 @@
-"""The input of the assignors: members, and their topics grouped by subscribers. Layer 1, pure.
+"""The input of the assignors: members, and their topics grouped by subscribers. Pure.
 
 Groups have few different subscriptions, so working on pools avoids a cost of members times topics.
 """

@@ -1,4 +1,4 @@
-"""The `range` assignor, with the result of Kafka's. Layer 1, pure.
+"""The `range` assignor, with the result of Kafka's. Pure.
 
 Each topic is cut into one range per subscriber, and the first subscribers get the remainder. Topics with the same size
 and subscribers are therefore co-partitioned: partition n of each goes to the same member.

@@ -1,4 +1,4 @@
-"""The `uniform` assignor: balance first, then move as few partitions as possible. Layer 1, pure.
+"""The `uniform` assignor: balance first, then move as few partitions as possible. Pure.
 
 With equal subscriptions, the members' counts differ by at most one, and no balanced assignment moves fewer partitions.
 Otherwise partitions move, as in Kafka, until none could go to a subscriber that has at least two fewer.
