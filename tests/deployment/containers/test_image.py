@@ -25,7 +25,7 @@ def test_without_variables_one_node_runs_as_process_1_and_keeps_its_records(engi
     produce(engine, 9092, b"first")
     status = dict(line.split(":\t") for line in Path(f"/proc/{node.pid}/status").read_text().splitlines())
     assert (status["NSpid"].split()[-1], status["Uid"].split()[0], status["CapEff"]) == ("1", "1000", "0" * 16)
-    assert "/_codec.cpython" in Path(f"/proc/{node.pid}/maps").read_text()
+    assert "/append/appender.cpython" in Path(f"/proc/{node.pid}/maps").read_text()
     assert "Read-only file system" in node.execute("touch", "/home/appuser/file").stderr
     assert node.execute("nc", "-z", "localhost", "9644").returncode != 0
     [warning] = [line for line in node.log.splitlines() if " WARNING " in line]
