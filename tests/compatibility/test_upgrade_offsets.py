@@ -14,8 +14,8 @@ pytestmark = pytest.mark.timeout(900)
 
 LOAD = """
 import json, sys
-from raftkafka.coordinators.rules.groups.effects import GroupLimits, Now
-from raftkafka.coordinators.rules.groups.loading import LoadedGroups
+from raftkafka.group.effects import GroupLimits, Now
+from raftkafka.group.loading import LoadedGroups
 
 loaded = LoadedGroups(GroupLimits())
 for key, value in json.load(sys.stdin):
