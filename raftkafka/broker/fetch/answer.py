@@ -1,6 +1,6 @@
 """Collects the entries of one fetch, and records in its session what they tell the client."""
 
-from typing import Any, Final
+from typing import Final
 
 from raftkafka.broker.fetch.checks import FetchChecks, aborted_in
 from raftkafka.broker.fetch.empty_batches import (
@@ -17,20 +17,43 @@ from raftkafka.broker.fetch.row_checks import RowChecks
 from raftkafka.broker.fetch.session import FetchSession
 from raftkafka.broker.fetch.throttle import ReplicaThrottle
 from raftkafka.broker.fetch.watch import ConnectionWatch, Watch
+from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.fetch import READ_COMMITTED
 from raftkafka.model.context import RequestContext
 from raftkafka.model.fetch_table import FetchRow, FetchTable
 from raftkafka.model.file_region import FileRegion
+from raftkafka.model.ids import Offset
 from raftkafka.model.slices import FEW_ROWS, sliced_sparsely
 from raftkafka.storage.read.log_reads import EmptyTail
-from raftkafka.storage.read.planned_read import ReadResult
+from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
 
 MISSES_MAX: Final = 16
 """A response counts as full after this many batches were too large for the rest of it. Each has cost a read."""
 
 
+class Deferred:
+    """A read of at most `size` bytes. `planned` is None if even finding the first batch needs the device, or if the read
+    may have to pass batches without records.
+    """
+
+    __slots__ = ("asked", "is_first", "leader", "local_offset", "partition", "planned", "row", "size")
+
+    def __init__(self, row: FetchRow, planned: PlannedRead | None, size: int, is_first: bool, start: int) -> None:
+        self.row, self.planned, self.size, self.is_first = row, planned, size, is_first
+        self.partition: Partition = row.replica
+        self.leader = row.state.leader
+        """A partition gets a new one whenever its role or its epoch changes."""
+        self.asked = None if row.kept is None else row.kept.asked
+        self.local_offset = Offset(start)
+        """The fetch offset, or the offset after the empty batches with which the store's part of the log ends."""
+
+    def is_outdated(self) -> bool:
+        """Whether a later request of the session has asked for something else."""
+        return self.asked is not None and self.row.kept.asked is not self.asked
+
+
 class FetchAnswer:
-    """The part of a `FetchRequest` that outlasts its attempt. `session` is None for a consumer that wants none."""
+    """What the attempt of a `FetchRequest` has found, and the room that is left. `session` is None for a consumer that wants none."""
 
     def __init__(  # noqa: PLR0917 - compiled calls are positional
         self,
@@ -55,10 +78,11 @@ class FetchAnswer:
         self.throttle: ReplicaThrottle | None = None
         self.entries: list[FetchRow] = []
         """The rows that have something to report."""
-        self.deferred: list[Any] = []
-        """The `Deferred` reads, which threads must do before the fetch is answered."""
-        self.held_bytes = self.offsets = self.size_bytes = 0
-        self.leaves_backlog = False
+        self.deferred: list[Deferred] = []
+        """The reads that threads must do before the fetch is answered."""
+        self.max_wait_s = table.max_wait_ms / 1000
+        self.left_bytes = self._found_bytes = self.held_bytes = self.offsets = self.size_bytes = self.downloads = 0
+        self.is_first = self.is_cut_short = self.lacks_memory = self.leaves_backlog = False
         self.has_long_work = False
         """Whether the records must be rewritten, which needs a place that may pause."""
         self._with_empty: list[FetchRow] = []
@@ -91,6 +115,24 @@ class FetchAnswer:
             row.aborted = aborted_in(row.replica, row.fetch_offset, read)
             # The native codec removes aborted records.
             self.has_long_work = self.has_long_work or (self.table.kafka_version < 0 and len(row.aborted) > 0)
+
+    def defer(self, row: FetchRow, planned: PlannedRead | None, size: int, max_bytes: int, start: int) -> None:
+        """Count `size` bytes as read. `deferred.read_all` adds the entry."""
+        if planned is not None:
+            planned.max_bytes = size
+        self.deferred.append(Deferred(row, planned, size, self.is_first, start))
+        self.held_bytes += size
+        self.left_bytes -= size
+        self.is_first = False
+        if planned is not None and size < planned.available_bytes:
+            self._found_bytes += max(max_bytes, size)
+            self.leaves_backlog = True
+        elif planned is not None and planned.reaches_end:
+            self._found_bytes += size
+        else:
+            # The read ends with its segment, or the device is slower than any wait for more records.
+            self.is_cut_short = True
+            self.leaves_backlog = self.leaves_backlog or planned is not None
 
     def _take_only_empty(self, row: FetchRow, read: ReadResult, end: int) -> None:
         """The consumer may not pass these batches. If the log ends with them, its next fetches wait."""

@@ -3,37 +3,14 @@
 Invariant: records that a thread has read are served only if the checks that came before the read still hold.
 """
 
-from raftkafka.broker.fetch.answer import MISSES_MAX, FetchAnswer
+from raftkafka.broker.fetch.answer import MISSES_MAX, Deferred, FetchAnswer
 from raftkafka.broker.fetch.checks import misses_tombstones
 from raftkafka.broker.fetch.empty_batches import RecordSearch
 from raftkafka.broker.fetch.records import GROUP_READS
-from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
-from raftkafka.model.fetch_table import FetchRow
 from raftkafka.model.ids import Offset
-from raftkafka.storage.read.planned_read import PlannedRead, ReadResult, read_off_loop
-
-
-class Deferred:
-    """A read of at most `size` bytes. `planned` is None if even finding the first batch needs the device, or if the read
-    may have to pass batches without records.
-    """
-
-    __slots__ = ("asked", "is_first", "leader", "local_offset", "partition", "planned", "row", "size")
-
-    def __init__(self, row: FetchRow, planned: PlannedRead | None, size: int, is_first: bool, start: int) -> None:
-        self.row, self.planned, self.size, self.is_first = row, planned, size, is_first
-        self.partition: Partition = row.replica
-        self.leader = row.state.leader
-        """A partition gets a new one whenever its role or its epoch changes."""
-        self.asked = None if row.kept is None else row.kept.asked
-        self.local_offset = Offset(start)
-        """The fetch offset, or the offset after the empty batches with which the store's part of the log ends."""
-
-    def is_outdated(self) -> bool:
-        """Whether a later request of the session has asked for something else."""
-        return self.asked is not None and self.row.kept.asked is not self.asked
+from raftkafka.storage.read.planned_read import ReadResult, read_off_loop
 
 
 class DeferredReads:

@@ -4,17 +4,14 @@ Invariant (O7): the row stays due while its records are downloaded, and the othe
 """
 
 from functools import partial
-from typing import TYPE_CHECKING
 
+from raftkafka.broker.fetch.answer import FetchAnswer
 from raftkafka.broker.fetch.records import keep_freed_buffers
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.fetch_table import FetchRow
 
-if TYPE_CHECKING:
-    from raftkafka.broker.fetch.request import FetchRequest
 
-
-def read(fetch: FetchRequest, row: FetchRow, max_bytes: int, end: int) -> bool:
+def read(fetch: FetchAnswer, row: FetchRow, max_bytes: int, end: int) -> bool:
     """Whether the row has its entry. Raises ApiError if the download has failed."""
     keep_freed_buffers()
     tier, reservation = row.replica.remote_tier(), fetch.reservation
@@ -49,7 +46,7 @@ def read(fetch: FetchRequest, row: FetchRow, max_bytes: int, end: int) -> bool:
     return True
 
 
-def _await_download(fetch: FetchRequest, wait_s: float) -> None:
+def _await_download(fetch: FetchAnswer, wait_s: float) -> None:
     fetch.downloads += 1
     rows = fetch.table.rows if fetch.session is None else fetch.session.rows
     # Local records below `min_bytes` must not wait longer than their client has asked.

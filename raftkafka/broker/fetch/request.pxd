@@ -11,11 +11,8 @@ cdef int64_t _ROW_COST, _NEWS_COST, _UNPAUSED_COST_MAX
 
 @cython.final
 cdef class FetchRequest(FetchAnswer):
-    cdef public double max_wait_s
-    cdef public int64_t left_bytes, downloads
-    cdef public bint is_first, is_cut_short, lacks_memory
     cdef list _rows
-    cdef int64_t _at, _limit, _found_bytes, _misses
+    cdef int64_t _at, _limit, _misses
     cdef bint _is_urgent, _may_pause, _has_rack
 
     cpdef begin(self)
@@ -40,4 +37,3 @@ cdef class FetchRequest(FetchAnswer):
     cdef bint _count_read(self, ReadResult read, int64_t max_bytes, int64_t end) except -1
     cdef int64_t _wanted_bytes(self) except? -1
     cdef ReadResult _read_cached(self, PlannedRead planned, int64_t size)
-    cpdef defer(self, FetchRow row, PlannedRead planned, int64_t size, int64_t max_bytes, int64_t start)

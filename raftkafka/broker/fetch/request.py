@@ -14,7 +14,6 @@ from typing import Any, Final
 from raftkafka.broker.fetch import remote
 from raftkafka.broker.fetch.answer import MISSES_MAX, FetchAnswer
 from raftkafka.broker.fetch.checks import cut_for
-from raftkafka.broker.fetch.deferred import Deferred
 from raftkafka.broker.fetch.empty_batches import may_find_only_empty
 from raftkafka.broker.fetch.memory import GRANT_MIN_BYTES
 from raftkafka.broker.fetch.records import ON_LOOP_BYTES, keep_freed_buffers
@@ -49,8 +48,7 @@ class FetchRequest(FetchAnswer):
 
     def begin(self) -> None:
         """Call this before the first attempt."""
-        self.max_wait_s = self.table.max_wait_ms / 1000
-        self.lacks_memory = self._may_pause = False
+        self._may_pause = False
         self._has_rack = bool(self.table.rack_id)
         self._at = 0
         self._rows: list[Any] | None = None
@@ -287,21 +285,3 @@ class FetchRequest(FetchAnswer):
                 return None
         self.table.cost += size
         return planned.read_cached(size, is_large and self.takes_regions())
-
-    def defer(self, row: FetchRow, planned: PlannedRead | None, size: int, max_bytes: int, start: int) -> None:
-        """Count `size` bytes as read. `deferred.read_all` adds the entry."""
-        if planned is not None:
-            planned.max_bytes = size
-        self.deferred.append(Deferred(row, planned, size, self.is_first, start))
-        self.held_bytes += size
-        self.left_bytes -= size
-        self.is_first = False
-        if planned is not None and size < planned.available_bytes:
-            self._found_bytes += max(max_bytes, size)
-            self.leaves_backlog = True
-        elif planned is not None and planned.reaches_end:
-            self._found_bytes += size
-        else:
-            # The read ends with its segment, or the device is slower than any wait for more records.
-            self.is_cut_short = True
-            self.leaves_backlog = self.leaves_backlog or planned is not None
