@@ -66,18 +66,16 @@ class Collector:
             gc.freeze()
 
     async def _run(self) -> None:
-        fewest, counted_at = 0, self._now()
+        counted_at = self._now()
         lowest_blocks = sys.maxsize  # a node loads its partitions before it is first weighed
         while True:
             for _ in range(round(WEIGH_EVERY_S / LOOK_S)):
                 await runner.pause(LOOK_S)
                 if self._now() - counted_at < BUSY_S:
                     continue
-                unfrozen, counted_at = _count_unfrozen(), self._now()
-                fewest = min(fewest, unfrozen)
-                if unfrozen > fewest + PILE_MAX:
+                counted_at = self._now()
+                if _count_young() > PILE_MAX:
                     gc.collect()
-                    fewest = _count_unfrozen()
             if sys.getallocatedblocks() > GROWTH_MAX * lowest_blocks:
                 _collect_frozen()
                 lowest_blocks = sys.maxsize
@@ -92,9 +90,10 @@ def _collect_frozen() -> None:
     _log.info("the heap has doubled; a full collection freed %d objects in %.2f s", freed, time.perf_counter() - began)
 
 
-def _count_unfrozen() -> int:
-    """The list of objects is used up within one call that runs no bytecode.
+def _count_young() -> int:
+    """The objects of the two younger generations. CPython itself notices the growth of the oldest.
 
-    Paused work or another thread may be building a tuple, which fails if it resumes while the list refers to the tuple.
+    Each list of objects is used up within one call that runs no bytecode. Paused work or another thread may be building a
+    tuple, which fails if it resumes while the list refers to the tuple.
     """
-    return next(map(len, map(gc.get_objects, [None])))
+    return sum(map(len, map(gc.get_objects, (0, 1))))
