@@ -12,6 +12,7 @@ import errno
 import math
 import os
 import select
+import signal
 import socket
 import time
 from collections.abc import Sequence
@@ -32,6 +33,8 @@ BUFFERS_MAX: Final = 256
 """In one system call."""
 REPORT_S: Final = 0.25
 """The progress is reported at most this often."""
+
+_SIGPIPE: Final = (signal.SIGPIPE,)
 
 
 class _Senders(EpollPoller):
@@ -84,6 +87,8 @@ class Sending:
     # In a thread
 
     def _step(self) -> None:
+        # An application that runs a node may not ignore this signal, and sendfile has no flag that suppresses it.
+        signal.pthread_sigmask(signal.SIG_BLOCK, _SIGPIPE)
         # sendfile has no MSG_MORE, so without the cork each region would end with a short packet.
         is_corked = len(self._regions) > 1
         stop_bytes, self._is_full = max(0, self._unsent_bytes - STEP_BYTES), False

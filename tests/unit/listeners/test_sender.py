@@ -7,6 +7,7 @@ import errno
 import gc
 import os
 import random
+import signal
 import socket
 import ssl
 import struct
@@ -239,6 +240,20 @@ async def test_closing_waits_for_the_sender(serve, scene):
     await reader.readexactly(size // 2)
     assert server.connections == 1
     assert len(await reader.read()) == size - size // 2
+
+
+async def test_a_client_that_has_left_raises_no_signal_in_the_application(scene):
+    signals, ended = [], asyncio.get_running_loop().create_future()
+    ours, theirs = socket.socketpair()
+    theirs.close()
+    before = signal.signal(signal.SIGPIPE, lambda *_: signals.append(1))
+    try:
+        with ours:
+            SENDER(ours, [scene.region()], lambda _, failure: ended.set_result(failure))
+            assert isinstance(await ended, BrokenPipeError)
+    finally:
+        signal.signal(signal.SIGPIPE, before)
+    assert signals == []
 
 
 async def test_a_fault_in_the_thread_ends_the_sending():
