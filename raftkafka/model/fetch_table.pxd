@@ -7,7 +7,7 @@ cdef object _NONE
 
 @cython.final
 cdef class FetchRow:
-    cdef public object topic_id, partition, replica, state, kept, subscription, records, aborted, instead
+    cdef public object topic_id, partition, target, state, kept, subscription, records, aborted, instead
     cdef public int64_t current_leader_epoch, fetch_offset, max_bytes, last_fetched_epoch, log_start_offset
     cdef public int64_t flushed_offset, high_watermark, last_stable_offset, start_offset
     cdef public bint has_failed, is_idle

@@ -47,10 +47,10 @@ class FetchRow:
         self.log_start_offset: Offset = -1
         self.flushed_offset: Offset = -1
 
-        self.replica: Any = None
-        """The `Partition` that the last check has found."""
+        self.target: Any = None
+        """The `Appender` and the `Partition` that the last check has found."""
         self.state: Any = None
-        """Its `Appender`."""
+        """The first of these."""
         self.kept: Any = None
         """The `SessionRow`, if the fetch has a session."""
         self.has_failed = False
@@ -68,6 +68,11 @@ class FetchRow:
         self.aborted: tuple[AbortedTransaction, ...] = ()
         self.instead: FetchPartitionResponse | None = None
         """The whole entry, if it has an error, a diverging epoch or a preferred replica."""
+
+    @property
+    def replica(self) -> Any:
+        """The `Partition`. Most rows do not need it, and a reference of their own would cost a cache miss each."""
+        return None if self.target is None else self.target[1]
 
     def again(self) -> FetchRow:
         """A new row with the same position."""

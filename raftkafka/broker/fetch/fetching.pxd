@@ -1,4 +1,5 @@
 cimport cython
+from libc.stdint cimport int64_t
 
 from raftkafka.broker.fetch.delayed cimport DelayedFetch
 from raftkafka.broker.fetch.memory cimport FetchMemory
@@ -12,8 +13,9 @@ cdef class Fetching:
     cdef readonly object checks, sessions, followers
     cdef public FetchMemory memory
     cdef object _woken, _granted, _quotas, _pacing, _loop, _now, _release
+    cdef int64_t _tables
 
-    @cython.locals(row=FetchRow, state=Appender, targets=dict, target=tuple, found=set)
+    @cython.locals(row=FetchRow, state=Appender, targets=dict, target=tuple, distinct=int64_t)
     cpdef locate(self, FetchTable table)
     cpdef bint serve(self, context, FetchTable table) except -1
     cdef bint _is_metered(self, context) except -1

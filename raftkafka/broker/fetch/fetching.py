@@ -78,6 +78,7 @@ class Fetching:
         self._pacing = pacing
         self._loop = asyncio.get_running_loop()
         self._now = self._loop.time
+        self._tables = 0
         self._release: asyncio.TimerHandle | None = None
         checks.store.subscribe(self._on_change)
 
@@ -85,17 +86,20 @@ class Fetching:
         """Find the partition of each row, and merge repeated rows. It has no effect on the node. May pause."""
         by_topic, topic_id = self.checks.replicas.targets, None
         targets: dict[Any, Any] | None = None
-        found: set[Appender] = set()
+        self._tables += 1
+        distinct = 0
         for row in table.rows:
             if row.topic_id is not topic_id:
                 topic_id, targets = row.topic_id, by_topic.get(row.topic_id)
             if targets is not None and (target := targets.get(row.partition)) is not None:
-                row.state, row.replica = target
-                found.add(row.state)
+                row.target, row.state = target, target[0]
             state: Appender | None = row.state
             if state is None or state.leader is None:
                 table.may_be_held = table.replica_id < 0
-        if len(found) < len(table.rows) and table.session_epoch <= 0:
+            if state is not None and state.last_fetch != self._tables:
+                state.last_fetch = self._tables
+                distinct += 1
+        if distinct < len(table.rows) and table.session_epoch <= 0:
             table.merge_repeats()
 
     def serve(self, context: RequestContext, table: FetchTable) -> bool:

@@ -11,10 +11,10 @@ cdef int64_t _READ_COMMITTED
 @cython.final
 cdef class RowChecks:
     cdef readonly object node
-    cdef object _context, _topic_id
+    cdef object _context, _topic_id, _rights, _store
     cdef FetchTable _table
     cdef bint _is_follower
-    cdef dict _targets
+    cdef dict _by_topic, _targets
 
     cpdef forget(self)
     cpdef bint admit(self, FetchRow row) except -1

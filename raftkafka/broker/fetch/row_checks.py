@@ -23,6 +23,7 @@ class RowChecks:
 
     def __init__(self, node: FetchChecks, context: RequestContext, table: FetchTable) -> None:
         self.node = node
+        self._rights, self._store, self._by_topic = node.rights, node.store, node.replicas.targets
         self._context = context
         self._table = table
         self._is_follower = table.replica_id >= 0
@@ -35,8 +36,7 @@ class RowChecks:
     def admit(self, row: FetchRow) -> bool:
         """Whether the client may read the row's partition here, now. If not, the row has its entry. May pause."""
         if row.topic_id is not self._topic_id:
-            rights = self.node.rights
-            if rights is not None and (code := rights.why_not_read(self._context, row)):
+            if self._rights is not None and (code := self._rights.why_not_read(self._context, row)):
                 row.fail(code)
                 return False
             self._find_topic(row)
@@ -58,20 +58,20 @@ class RowChecks:
     def _find_topic(self, row: FetchRow) -> None:
         self._topic_id = row.topic_id
         # A deleted partition stays in the table until its log is deleted.
-        exists = row.topic_id in self.node.store.image.topics
-        self._targets = self.node.replicas.targets.get(row.topic_id) if exists else None
+        exists = row.topic_id in self._store.image.topics
+        self._targets = self._by_topic.get(row.topic_id) if exists else None
 
     def check(self, row: FetchRow) -> ErrorCode:
         """The error of a row of the topic that was last found. Without one, the row has its partition."""
         if row.kept is not None and row.kept.deleted_topic is not None:
-            return deleted_code(self.node.store.image, row.kept.deleted_topic, row.partition)
+            return deleted_code(self._store.image, row.kept.deleted_topic, row.partition)
         state: Appender | None = row.state
         # A partition stops leading before it leaves the table.
         if state is None or state.leader is None or self._targets is None:
             if self._targets is None or (target := self._targets.get(row.partition)) is None:
-                is_known = self.node.store.image.partition(TopicIdPartition(row.topic_id, row.partition)) is not None
+                is_known = self._store.image.partition(TopicIdPartition(row.topic_id, row.partition)) is not None
                 return ErrorCode.NOT_LEADER_OR_FOLLOWER if is_known else ErrorCode.UNKNOWN_TOPIC_ID
-            row.state, row.replica = target
+            row.target, row.state = target, target[0]
             state = row.state
             assert state is not None
         is_native = self._table.kafka_version < 0

@@ -11,10 +11,10 @@ cdef int64_t _HEADER_BYTES, _CONTROL
 
 @cython.final
 cdef class Appender(AppendState):
+    cdef readonly Sequences producers
     cdef readonly object _name, _segments, _epoch_file, _epochs, _producer_state, config
     cdef readonly BatchCheck check
     cdef public SegmentEnd segment
-    cdef readonly Sequences producers
     cdef public object failure, corruption, corrupt_from, syncing_offset
     cdef public bytes journal_key
     cdef public list journaling

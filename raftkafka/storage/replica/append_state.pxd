@@ -3,10 +3,13 @@ from libc.stdint cimport int64_t
 from raftkafka.storage.replica.waiters cimport CommitQueue, FetchWaiters
 
 cdef class AppendState:
-    cdef public object leader, read_only, offline, behind_uncommitted, request_sync, uncommitted
+    # A fetch reads these for each of its rows, so they lie side by side.
+    cdef public object leader, offline
+    cdef public int64_t last_fetch, leader_epoch, log_start_offset, log_end_offset, high_watermark, serves_from, tier_end
+
+    cdef public object read_only, behind_uncommitted, request_sync, uncommitted
     cdef public bint can_commit, counts_flushed, limits_unsynced, wants_sync
-    cdef public int64_t leader_epoch, log_start_offset, log_end_offset, flushed_offset, high_watermark
-    cdef public int64_t tier_start, tier_end, replicated_offset, serves_from, bytes_in, records_in
+    cdef public int64_t flushed_offset, tier_start, replicated_offset, bytes_in, records_in
     cdef readonly CommitQueue waiting_commits
     cdef readonly FetchWaiters waiting_fetches
 

@@ -51,6 +51,8 @@ class AppendState:
         """The `request` of the log directory's journal writer, which takes the `Partition`."""
         self.waiting_commits = CommitQueue()
         self.waiting_fetches = FetchWaiters()
+        self.last_fetch = 0
+        """The number of the last fetch that has listed this replica. It shows repeated rows without a set of all."""
         self.uncommitted: Uncommitted | None = None
         """This leader's part of the backlog, if it has followers."""
         self.bytes_in = self.records_in = 0

@@ -149,7 +149,7 @@ def with_batch(  # noqa: PLR0917 - compiled calls are positional
     objects.put_little(entry, at + 8, base_offset)
     objects.put_little(entry, at + 16, last_offset)
     objects.put_little(entry, at + 24, timestamp_ms)
-    return bytes(entry)
+    return entry.take_bytes()
 
 
 def _put_pair(entry: bytearray, at: int, first: int, second: int) -> None:

@@ -20,6 +20,7 @@ cdef int64_t _tagged_replica_id(Cursor given, int64_t fields) except? -2
 cpdef list write(FetchTable table, Output out, names, addresses)
 @cython.locals(row=FetchRow)
 cdef tuple _by_topic(FetchTable table, bint flexible, names)
+@cython.locals(has_start=bint)
 cdef _write_entry(Output out, FetchTable table, FetchRow row, int64_t code, int64_t preferred_replica)
 cdef bint _is_missing(int64_t code, FetchRow row) except -1
 cdef _write_unusual(Output out, FetchTable table, FetchRow row, names, set leaders)

@@ -185,12 +185,14 @@ def _by_topic(table: FetchTable, flexible: bool, names: TopicNames) -> tuple[lis
 
 def _write_entry(out: Output, table: FetchTable, row: FetchRow, code: int, preferred_replica: int) -> None:
     """An entry up to its tagged fields."""
-    out.number(4, row.partition)
-    out.number(2, code)
-    out.number(8, row.high_watermark)
-    out.number(8, row.last_stable_offset)
-    if table.kafka_version >= _START_FROM:
-        out.number(8, row.start_offset)
+    has_start = table.kafka_version >= _START_FROM
+    at = out.reserve(30 if has_start else 22)
+    big_endian.put(out.buffer, at, 4, row.partition)
+    big_endian.put(out.buffer, at + 4, 2, code)
+    big_endian.put(out.buffer, at + 6, 8, row.high_watermark)
+    big_endian.put(out.buffer, at + 14, 8, row.last_stable_offset)
+    if has_start:
+        big_endian.put(out.buffer, at + 22, 8, row.start_offset)
     if table.isolation_level != _READ_COMMITTED and not _is_missing(code, row):
         out.count(-1)  # the array is null for a consumer that does not ask for it
     else:

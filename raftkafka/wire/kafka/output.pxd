@@ -7,7 +7,7 @@ cdef int64_t _FIRST_BYTES, _KEPT_MAX_BYTES
 
 @cython.final
 cdef class Output:
-    cdef bytearray _buffer
+    cdef bytearray buffer
     cdef const unsigned char[::1] _view
     cdef list _inserts
     cdef readonly bint flexible
@@ -24,5 +24,7 @@ cdef class Output:
     cpdef int no_tags(self) except -1
     cpdef int raw(self, bytes content) except -1
     cdef int _varint(self, int64_t value) except -1
-    cdef inline int64_t _reserve(self, int64_t size) except -1
+    cdef inline int _byte(self, int64_t value) except -1
+    cdef inline int64_t reserve(self, int64_t size) except -1
+    cdef int _grow(self, int64_t written_bytes) except -1
     cdef int _allocate(self, int64_t size) except -1

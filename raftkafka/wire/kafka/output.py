@@ -20,7 +20,7 @@ class Output:
 
     def begin(self, correlation_id: int, flexible: bool) -> None:
         """Write the header of a response."""
-        if len(self._buffer) > _KEPT_MAX_BYTES:
+        if len(self.buffer) > _KEPT_MAX_BYTES:
             self._allocate(_FIRST_BYTES)
         self.flexible, self.size = flexible, 4
         if self._inserts:
@@ -30,7 +30,7 @@ class Output:
 
     def done(self, more_bytes: int) -> bytes:
         """The frame. Its size includes `more_bytes`, which the caller sends from elsewhere."""
-        big_endian.put(self._buffer, 0, 4, self.size - 4 + more_bytes)
+        big_endian.put(self.buffer, 0, 4, self.size - 4 + more_bytes)
         return objects.bytes_at(self._view, 0, self.size)
 
     def parts(self) -> list[Any]:
@@ -39,7 +39,7 @@ class Output:
         size = self.size - 4
         for _, records in inserts:
             size += len(records)
-        big_endian.put(self._buffer, 0, 4, size)
+        big_endian.put(self.buffer, 0, 4, size)
         parts: list[Any] = []
         start = 0
         for at, records in inserts:
@@ -59,8 +59,8 @@ class Output:
 
     def number(self, size: int, value: int) -> None:
         """A big-endian integer of so many bytes."""
-        at = self._reserve(size)
-        big_endian.put(self._buffer, at, size, value)
+        at = self.reserve(size)
+        big_endian.put(self.buffer, at, size, value)
 
     def count(self, count: int) -> None:
         """The length of an array or of records. -1 means null."""
@@ -81,28 +81,35 @@ class Output:
 
     def no_tags(self) -> None:
         if self.flexible:
-            self.number(1, 0)
+            self._byte(0)
 
     def raw(self, content: bytes) -> None:
-        at = self._reserve(len(content))
-        objects.put_bytes(self._buffer, at, content)
+        at = self.reserve(len(content))
+        objects.put_bytes(self.buffer, at, content)
 
     def _varint(self, value: int) -> None:
         while value >= 0x80:
-            self.number(1, value | 0x80)
+            self._byte(value | 0x80)
             value >>= 7
-        self.number(1, value)
+        self._byte(value)
 
-    def _reserve(self, size: int) -> int:
-        """Returns the position of so many new bytes."""
+    def _byte(self, value: int) -> None:
+        at = self.reserve(1)
+        big_endian.put(self.buffer, at, 1, value)
+
+    def reserve(self, size: int) -> int:
+        """Returns the position of so many new bytes in `buffer`, which this call may replace."""
         at = self.size
         self.size += size
-        if self.size > len(self._buffer):
-            written = self._buffer[:at]
-            self._allocate(2 * self.size)
-            self._buffer[:at] = written
+        if self.size > len(self.buffer):
+            self._grow(at)
         return at
 
+    def _grow(self, written_bytes: int) -> None:
+        written = self.buffer[:written_bytes]
+        self._allocate(2 * self.size)
+        self.buffer[:written_bytes] = written
+
     def _allocate(self, size: int) -> None:
-        self._buffer = bytearray(size)
-        self._view = memoryview(self._buffer)
+        self.buffer = bytearray(size)
+        self._view = memoryview(self.buffer)
