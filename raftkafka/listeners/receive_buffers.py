@@ -24,6 +24,8 @@ REUSED_MAX_BYTES: Final = 4 << 20
 SHRINK_EVERY_S: Final = 1.0
 
 _EMPTY: Final = memoryview(b"")
+_NOT_RESIZED: Final = BufferError, AttributeError, OSError
+"""Since Python 3.15, a system that cannot resize mappings lacks the method."""
 
 
 class BufferPool:
@@ -87,8 +89,6 @@ class ReceiveBuffer:
     `unread()` is valid until the next `writable()`, which may move the bytes to the front unless they are pinned.
     `unread_bytes` is read-only. It is a plain attribute because every request reads it several times.
     """
-
-    __slots__ = ("_borrowed", "_frame_bytes", "_pool", "_start", "_view", "unread_bytes")
 
     def __init__(self, pool: BufferPool) -> None:
         self._pool = pool
@@ -180,7 +180,7 @@ def _is_reusable(buffer: mmap.mmap, size: int) -> bool:
         buffer.resize(max(size, len(buffer)))
     except SystemError:  # there is no view, but the system cannot resize mappings
         return size <= len(buffer)
-    except BufferError, AttributeError, OSError:  # since Python 3.15, such a system lacks the method
+    except _NOT_RESIZED:
         return False
     return True
 

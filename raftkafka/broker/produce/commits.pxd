@@ -1,12 +1,14 @@
 from libc.stdint cimport int64_t
 
+from raftkafka.broker.responses.timeouts cimport Timeouts
 from raftkafka.record.produce_table cimport ProduceTable
 from raftkafka.storage.replica.append_state cimport AppendState
 
 cdef object _NONE
 
 cdef class Commits:
-    cdef object _all, _has_lease
+    cdef Timeouts _all
+    cdef object _has_lease
     cdef int64_t _open
 
     cpdef await_commit(self, AppendState state, row, int64_t end)

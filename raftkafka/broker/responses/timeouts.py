@@ -21,18 +21,17 @@ class Expiring(Protocol):
 class Timeouts:
     """A request removes itself from `deadlines` when its wait ends, also in `expire`. No wait exceeds `wait_max_s`."""
 
-    __slots__ = ("_due_at", "_loop", "_timer", "_wait_max_s", "deadlines")
-
     def __init__(self, wait_max_s: float = inf) -> None:
         self.deadlines: dict[Expiring, float] = {}
         self._wait_max_s = wait_max_s
         self._loop = asyncio.get_running_loop()
+        self._now = self._loop.time
         self._timer: asyncio.TimerHandle | None = None
         self._due_at = inf
 
     def add(self, request: Expiring, timeout_s: float) -> None:
         """Set or replace the deadline of the request."""
-        deadline = self.deadlines[request] = self._loop.time() + min(self._wait_max_s, timeout_s)
+        deadline = self.deadlines[request] = self._now() + min(self._wait_max_s, timeout_s)
         if deadline < self._due_at:
             self._wake_at(deadline)
 
@@ -43,7 +42,7 @@ class Timeouts:
         self._timer = self._loop.call_at(due_at, in_slices, self._expire, due_at)
 
     def _expire(self, due_at: float) -> None:
-        now, earliest = max(due_at, self._loop.time()), inf  # a timer may fire slightly early
+        now, earliest = max(due_at, self._now()), inf  # a timer may fire slightly early
         if due_at == self._due_at:
             self._timer, self._due_at = None, inf
         for request in sliced_rows(list(self.deadlines)):

@@ -17,7 +17,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.coordinators.common.log import Encoded
 from raftkafka.coordinators.groups.coordinator import GroupCoordinator
 from raftkafka.coordinators.groups.shard import BRIEF_PARTS_MAX, GroupShard
-from raftkafka.coordinators.rules.groups.commits import check_rows
+from raftkafka.coordinators.rules.groups import commits
 from raftkafka.coordinators.rules.groups.ids import check_group_id
 from raftkafka.metadata.decide.restoring_topics import is_restoring
 from raftkafka.metadata.image import Image
@@ -153,9 +153,9 @@ class Committing:
             for topic in sliced_rows(table.topics):
                 _look_up(topic, image, shard, table.group_id)
             now_ms = self._clock.now_ms() if table.may_pause else TimestampMs(table.now_ms)
-            check_rows(table, self._metadata_max_bytes, now_ms, is_outdated)
+            commits.check_rows(table, self._metadata_max_bytes, now_ms, is_outdated)
             encoded = shard.log.encoded(table.records)
-            if self._has_same_topics(table, image):
+            if image is self._store.image or self._has_same_topics(table, image):
                 return encoded, image
 
     def _has_same_topics(self, table: CommitTable, image: Image) -> bool:

@@ -1,6 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
+from raftkafka.coordinators.groups.committing cimport Committing
 from raftkafka.listeners.clients.driver.server cimport Server
 from raftkafka.model.commit_table cimport CommitTable
 from raftkafka.model.table cimport Table
@@ -9,7 +10,7 @@ from raftkafka.wire.kafka.cursor cimport Cursor
 from raftkafka.wire.kafka.output cimport Output
 
 cdef class CommitServer(Server):
-    cdef object _committing
+    cdef Committing _committing
 
     cpdef Table table_of(self, request)
     cpdef locate(self, Table table)

@@ -4,6 +4,7 @@ from libc.stdint cimport int64_t
 from raftkafka.listeners.clients.driver.round cimport Round, Step
 from raftkafka.listeners.clients.driver.server cimport Server
 from raftkafka.listeners.clients.responses cimport ResponseQueue, Slot
+from raftkafka.listeners.receive_buffers cimport ReceiveBuffer
 from raftkafka.model.table cimport Table
 
 cdef int64_t _KAFKA_KEY_AT, _NATIVE_KEY_AT, _LIGHT_BYTES, _STEP_COST, _FRAME_COST
@@ -16,7 +17,8 @@ cdef class Driver:
     cdef readonly ResponseQueue responses
     cdef readonly Round round
     cdef public bint speaks_kafka, is_observed
-    cdef object _shared, _buffer, _login, _now
+    cdef object _shared, _login, _now
+    cdef ReceiveBuffer _buffer
     cdef set _waits
     cdef dict _servers
     cdef int64_t _record_writes

@@ -15,6 +15,7 @@ from raftkafka.listeners.clients.driver.round import POLLED_MAX_S, STEP_COST, Ro
 from raftkafka.listeners.clients.driver.server import Server
 from raftkafka.listeners.clients.responses import ResponseQueue, Slot
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
+from raftkafka.listeners.receive_buffers import ReceiveBuffer
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.file_region import FileRegion
 from raftkafka.model.table import Table
@@ -31,7 +32,7 @@ _FRAME_COST: Final = STEP_COST // 64
 class Driver:
     """`owner` is the connection, and `exchange` its `Exchange`. Servers may read the public attributes."""
 
-    def __init__(self, owner: Any, exchange: Any, shared: Any, *, buffer: Any, outlet: Any) -> None:
+    def __init__(self, owner: Any, exchange: Any, shared: Any, *, buffer: ReceiveBuffer, outlet: Any) -> None:
         self.owner = owner
         self.exchange = exchange
         self.context = exchange.context

@@ -10,7 +10,12 @@ from tests.fuzz.compiled.inputs import NOW_MS, exact
 from tests.support.protocol.commit_frames import commit_frame
 from tests.support.protocol.kafka_frames import ORDERS, Names
 
-MODULES = ("wire.kafka.commit", "model.commit_table", "group.commits", "listeners.clients.driver.commit")
+MODULES = (
+    "wire.kafka.commit",
+    "model.commit_table",
+    "coordinators.rules.groups.commits",
+    "listeners.clients.driver.commit",
+)
 
 
 def seeds():

@@ -10,7 +10,12 @@ from tests.support.partitions.logs import Logs
 from tests.support.partitions.produce_frames import in_transaction, plain
 from tests.support.partitions.random_batches import NOW_MS, state
 
-MODULES = ("storage.append.appender", "storage.segment.segment_end", "replica.sequences", "replica.producer_entry")
+MODULES = (
+    "storage.append.appender",
+    "storage.segment.segment_end",
+    "storage.replica.sequences",
+    "storage.replica.producer_entry",
+)
 _HEAD = ">BH"
 _SMALL_SEGMENTS = 4
 """A bit of the flags."""
