@@ -1,5 +1,6 @@
 """The coordinator's assignors. tests/conformance/test_assignors.py compares them with Kafka's."""
 
+import gc
 import random
 import subprocess
 import sys
@@ -128,11 +129,13 @@ def test_few_lines_run_between_two_marks(name, size, topics, partitions):
         return trace
 
     token, tracer = PAUSE.set(lambda: lines.append(0)), sys.gettrace()
+    gc.disable()  # the finalizers of other tests' garbage would count as lines
     sys.settrace(trace)
     try:
         assign(name, members, counts)
     finally:
         sys.settrace(tracer)
+        gc.enable()
         PAUSE.reset(token)
     # Only one-line comprehensions over members or topics may run without marks.
     assert max(lines) < 4 * max(size, topics, 200)
