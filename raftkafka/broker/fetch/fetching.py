@@ -83,7 +83,10 @@ class Fetching:
         checks.store.subscribe(self._on_change)
 
     def locate(self, table: FetchTable) -> None:
-        """Find the partition of each row, and merge repeated rows. It has no effect on the node. May pause."""
+        """Find the partition of each row, and merge repeated rows. A repetition is harmless. May pause.
+
+        The loop must not pause: another fetch would overwrite the marks in `last_fetch`, and hide a repeated row.
+        """
         by_topic, topic_id = self.checks.replicas.targets, None
         targets: dict[Any, Any] | None = None
         self._tables += 1

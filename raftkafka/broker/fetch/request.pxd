@@ -19,7 +19,7 @@ cdef class FetchRequest(FetchAnswer):
     @cython.locals(rows=list, stride=int64_t, until=int64_t)
     cpdef bint attempt(self, bint may_read, bint may_pause) except -1
     cdef _begin_attempt(self, bint may_read)
-    @cython.locals(row=FetchRow)
+    @cython.locals(row=FetchRow, state=Appender)
     cpdef subscribe(self)
     @cython.locals(subscription=Subscription)
     cdef bint _is_still_idle(self, FetchRow row) except -1

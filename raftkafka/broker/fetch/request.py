@@ -106,7 +106,8 @@ class FetchRequest(FetchAnswer):
             for index in range(self._at):
                 row = self.table.rows[index]
                 if row.state is not None and not self._is_still_idle(row):
-                    row.subscription = self.watch.join(row.state)
+                    state: Appender = row.state
+                    row.subscription = self.watch.join(state.waiting_fetches)
 
     def _is_still_idle(self, row: FetchRow) -> bool:
         subscription: Subscription | None = row.subscription
@@ -167,7 +168,7 @@ class FetchRequest(FetchAnswer):
         if row.kept is not None:
             row.kept.subscribe(row.replica)
         elif self._may_pause:
-            row.subscription = self.watch.join(state)
+            row.subscription = self.watch.join(state.waiting_fetches)
         end = self.checks.tell(row)
         if self.is_follower:
             if (cut := cut_for(row.replica, row, self.table)) is not None:

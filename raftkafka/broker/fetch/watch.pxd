@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.storage.replica.append_state cimport AppendState
+from raftkafka.storage.replica.waiters cimport FetchWaiters
 
 cdef class Watch:
     cdef public object delayed
@@ -23,6 +23,6 @@ cdef class ConnectionWatch(Watch):
     cdef double _deadline, _timer_at
 
     @cython.locals(subscription=Subscription)
-    cpdef Subscription join(self, AppendState state)
+    cpdef Subscription join(self, FetchWaiters waiters)
     cpdef set_alarm(self, double delay_s)
     cpdef give_back(self, int64_t rows)

@@ -3,7 +3,7 @@
 import asyncio
 from typing import Protocol
 
-from raftkafka.storage.replica.append_state import AppendState
+from raftkafka.storage.replica.waiters import FetchWaiters
 
 
 class Waiting(Protocol):
@@ -54,19 +54,20 @@ class ConnectionWatch(Watch):
         Watch.__init__(self)
         self.is_taken = False
         self._is_kept = is_kept
-        self._joined: dict[AppendState, Subscription] = {}
+        self._joined: dict[FetchWaiters, Subscription] = {}
+        """It refers to nothing else of a partition, which may be deleted while the connection is idle."""
         self._loop = loop
         self._timer: asyncio.TimerHandle | None = None
         self._deadline = self._timer_at = 0.0
 
-    def join(self, state: AppendState) -> Subscription:
+    def join(self, waiters: FetchWaiters) -> Subscription:
         """Subscribe to future changes. The caller has seen the partition's current state."""
-        subscription = self._joined.get(state)
+        subscription = self._joined.get(waiters)
         if subscription is None:
-            subscription = self._joined[state] = Subscription(self)
+            subscription = self._joined[waiters] = Subscription(self)
         if subscription.has_news:
             subscription.has_news = False
-            state.waiting_fetches.join(subscription, follower=False)
+            waiters.join(subscription, follower=False)
         return subscription
 
     def set_alarm(self, delay_s: float) -> None:
@@ -93,8 +94,8 @@ class ConnectionWatch(Watch):
         self.is_taken, self.delayed = False, None
         if not self._is_kept or len(self._joined) > 2 * rows:
             while self._joined:
-                state, subscription = self._joined.popitem()
-                state.waiting_fetches.leave(subscription)
+                waiters, subscription = self._joined.popitem()
+                waiters.leave(subscription)
         if not self._is_kept and self._timer is not None:
             self._timer.cancel()
             self._timer = None
