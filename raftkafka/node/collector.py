@@ -87,6 +87,7 @@ def _collect_frozen() -> None:
     gc.unfreeze()
     freed = gc.collect()
     gc.freeze()
+    gc.collect()  # otherwise the next full collection would wait for a quarter of the frozen heap to be added
     _log.info("the heap has doubled; a full collection freed %d objects in %.2f s", freed, time.perf_counter() - began)
 
 
