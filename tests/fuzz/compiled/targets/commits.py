@@ -6,7 +6,7 @@ from raftkafka.coordinators.rules.groups.commits import check_rows
 from raftkafka.wire.kafka import commit
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.output import Output
-from tests.fuzz.compiled.inputs import NOW_MS, exact
+from tests.fuzz.compiled.inputs import NOW_MS, attempt, exact
 from tests.support.protocol.commit_frames import commit_frame
 from tests.support.protocol.kafka_frames import ORDERS, Names
 
@@ -24,11 +24,15 @@ def seeds():
 
 
 def run(content):
-    given = Cursor(exact(content))
-    given.read_head(0, len(content))
+    yield attempt(_answer, exact(content))
+
+
+def _answer(frame):
+    given = Cursor(frame)
+    given.read_head(0, len(frame))
     table = commit.read(given, Names(), 100)
-    yield table.request(), table.parts, table.may_be_held
+    asked = table.request(), table.parts, table.may_be_held
     for topic in table.topics:
         topic.found_id, topic.partition_count = ORDERS, 4
     check_rows(table, 3, NOW_MS)
-    yield table.records, table.error_code(), commit.write(table, Output())
+    return asked, table.records, table.error_code(), commit.write(table, Output())
