@@ -33,7 +33,8 @@ _COORDINATORS = (
 )
 _AROUND_COMPILED = below(
     "tests/unit",
-    "test_compiled_modules.py record storage listeners adapters broker/partitions broker/fetch client/producer",
+    "test_compiled_modules.py record storage listeners adapters broker/partitions broker/fetch broker/produce "
+    "client/producer coordinators/groups wire/kafka",
 )
 """The tests of the compiled modules and their callers."""
 _COMPILED = " ".join(str(path.relative_to(ROOT).with_suffix(".p*")) for path in sorted(ROOT.glob("raftkafka/**/*.pxd")))
