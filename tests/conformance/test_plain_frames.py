@@ -1,4 +1,4 @@
-"""The fetches and commits of real clients are plain frames with TLS, SCRAM, ACLs, quotas and `read_committed`.
+"""The driver serves the fetches and commits of real clients, with TLS, SCRAM, ACLs, quotas and `read_committed`.
 
 The writer waits for each record's commit before it sends the next. So the member stays at the end of the log, and the
 shares do not depend on the speed of the machine.
@@ -66,7 +66,7 @@ async def cluster(tmp_path_factory):
 
 
 def counts(cluster) -> Counter[tuple[bool, str]]:
-    """The plain frames and all requests of each API."""
+    """The requests that the driver has served, and all requests, of each API."""
     with urlopen(f"http://{HOST}:{cluster.place(1).ports.http}/metrics", timeout=PATIENCE_S) as response:
         rows = _COUNTS.findall(response.read().decode())
     return Counter({(name == "plain_frames_total", api): int(float(count)) for name, api, count in rows})
@@ -116,7 +116,7 @@ async def has_committed(admin, group, record):
 @pytest.mark.parametrize(
     "client", cases(CLIENTS, mark=pytest.mark.long, on=[each.name for each in CLIENTS if each is not SARAMA])
 )
-async def test_a_member_at_the_end_of_a_topic_sends_plain_frames(client, cluster, tmp_path):
+async def test_the_driver_serves_a_member_at_the_end_of_a_topic(client, cluster, tmp_path):
     if client.missing:
         pytest.skip(client.missing)
     topic = client.name.replace(" ", "-")
