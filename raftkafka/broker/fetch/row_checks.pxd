@@ -3,6 +3,7 @@ from libc.stdint cimport int64_t
 
 from raftkafka.model.fetch_table cimport FetchRow, FetchTable
 from raftkafka.storage.replica cimport append_rules
+from raftkafka.storage.replica.sequences cimport Sequences
 from raftkafka.storage.append.appender cimport Appender
 
 cdef object _NONE

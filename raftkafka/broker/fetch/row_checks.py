@@ -13,6 +13,7 @@ from raftkafka.model.fetch_table import FetchRow, FetchTable
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.replica import append_rules
+from raftkafka.storage.replica.sequences import Sequences
 
 _NONE: Final = ErrorCode.NONE
 _READ_COMMITTED: Final = READ_COMMITTED
@@ -100,7 +101,8 @@ class RowChecks:
         """Give a checked row the offsets of its entry. Returns the offset below which its client may read."""
         state: Appender = row.state
         end = row.high_watermark = state.high_watermark
-        stable = row.last_stable_offset = max(state.producers.stable_below(end), state.log_start_offset)  # type: ignore[assignment]
+        stable = max(Sequences.stable_below(state.producers, end), state.log_start_offset)
+        row.last_stable_offset = stable  # type: ignore[assignment]
         if self._is_follower:
             row.start_offset = state.log_start_offset  # it copies only the local log
             return state.log_end_offset

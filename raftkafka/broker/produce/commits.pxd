@@ -6,8 +6,11 @@ from raftkafka.storage.replica.append_state cimport AppendState
 
 cdef object _NONE
 
+cdef class PendingProduces(Timeouts):
+    cdef readonly object has_lease
+
 cdef class Commits:
-    cdef Timeouts _all
+    cdef PendingProduces _all
     cdef object _has_lease
     cdef int64_t _open
 

@@ -24,10 +24,8 @@ _NONE: Final = ErrorCode.NONE
 class PendingProduces(Timeouts):
     """The waiting requests of a broker."""
 
-    __slots__ = ("has_lease",)
-
     def __init__(self, has_lease: Callable[[], bool]) -> None:
-        super().__init__(WAIT_MAX_S)
+        Timeouts.__init__(self, WAIT_MAX_S)
         self.has_lease = has_lease
 
     async def commit_of(self, partition: Partition, end: int, timeout_s: float) -> ErrorCode:

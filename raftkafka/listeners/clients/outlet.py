@@ -30,13 +30,12 @@ SENDER_MIN_BYTES: Final = LIGHT_BYTES
 PROGRESS_EVERY_S: Final = 1.0
 
 
+def _nothing(*_: object) -> None:
+    """Stands for a callback before the connection begins, and after it has ended."""
+
+
 class Outlet:
     """The sending side of a connection. `wake` asks the connection to call `send` again. Attributes are read-only."""
-
-    __slots__ = (
-        "_progress", "_responses", "_sender", "_transport", "_transport_max_bytes", "_wake", "backlog_bytes",
-        "is_closed", "is_lent", "write",
-    )  # fmt: skip
 
     def __init__(
         self, responses: ResponseQueue, *, unsent_max_bytes: int, wake: Callable[[], None], sender: Sender | None
@@ -47,6 +46,8 @@ class Outlet:
         self._transport: asyncio.Transport | None = None
         self._progress: asyncio.TimerHandle | None = None
         self._transport_max_bytes = max(1, min(TRANSPORT_MAX_BYTES, unsent_max_bytes))
+        self.write: Callable[[bytes], None] = _nothing
+        """Sends a small response without the queue, which must be empty, like the backlog."""
         self.backlog_bytes = 0
         """What the transport or the sender counts against the limit on unsent bytes: 0 unless responses must wait."""
         self.is_closed = False
@@ -56,8 +57,7 @@ class Outlet:
 
     def attach(self, transport: asyncio.Transport) -> None:
         self._transport = transport
-        self.write: Callable[[bytes], None] = transport.write
-        """Sends a small response without the queue, which must be empty, like the backlog."""
+        self.write = transport.write
         transport.set_write_buffer_limits(high=self._transport_max_bytes)
 
     def detach(self) -> None:
@@ -69,7 +69,7 @@ class Outlet:
 
     def release(self) -> None:
         """The outlet is detached, and the sender has returned the socket."""
-        del self._wake
+        self._wake = _nothing
 
     @property
     def has_sender(self) -> bool:

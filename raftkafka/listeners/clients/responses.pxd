@@ -10,8 +10,7 @@ cdef class Slot:
 
 @cython.final
 cdef class ResponseQueue:
-    cdef readonly object slots, reserved
-    cdef readonly list sendable
+    cdef readonly list slots, reserved, sendable
     cdef readonly int64_t parts, bytes, sendable_bytes
     cdef int64_t _taken_bytes, _in_flight_max, _unsent_max_bytes
 
@@ -23,6 +22,8 @@ cdef class ResponseQueue:
     cpdef fill(self, Slot slot, frame, reserved=*)
     cpdef list take_all(self)
     cpdef take_joined(self)
+    cpdef confirm_sent(self)
+    cpdef note_progress(self)
 
 @cython.locals(size=int64_t)
 cdef int64_t _size(frame) except -1

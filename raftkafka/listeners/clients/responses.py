@@ -3,7 +3,6 @@
 Invariant: a frame becomes sendable only after the frames of all earlier requests.
 """
 
-from collections import deque
 from collections.abc import Sequence
 from typing import Any, Final
 
@@ -36,14 +35,14 @@ class ResponseQueue:
     def __init__(self, *, in_flight_max: int, unsent_max_bytes: int) -> None:
         self._in_flight_max = in_flight_max
         self._unsent_max_bytes = unsent_max_bytes
-        self.slots: deque[Slot] = deque()
+        self.slots: list[Slot] = []
         """The first response that is not ready, and all responses behind it."""
         self.parts = 0
         """The partitions and topics of the requests in `slots`."""
         self.bytes = 0
         """The size of all frames that have not been taken."""
         self.sendable_bytes = 0
-        self.reserved: deque[tuple[int, Reserved]] = deque()
+        self.reserved: list[tuple[int, Reserved]] = []
         """The memory of fetch responses that are sendable or taken, each with the stream position at which it ends."""
         self.sendable: list[FramePart] = []
         self._taken_bytes = 0
@@ -79,11 +78,14 @@ class ResponseQueue:
         slot.pending, slot.frame, slot.bytes, slot.reserved = None, frame, _size(frame), reserved
         self.bytes += slot.bytes
         slots = self.slots
-        while slots and (ready := slots[0].frame) is not None:
-            first = slots.popleft()
+        while slots:
+            first = slots[0]
+            if first.frame is None:
+                break
+            del slots[0]
             self.parts -= first.parts
             self.sendable_bytes += first.bytes
-            self.sendable += ready
+            self.sendable += first.frame
             if first.reserved is not None:
                 self.reserved.append((self._taken_bytes + self.sendable_bytes, first.reserved))
 
@@ -122,7 +124,7 @@ class ResponseQueue:
         """The transport has passed on what was taken."""
         reserved = self.reserved
         while reserved and reserved[0][0] <= self._taken_bytes:
-            reserved.popleft()[1].release()
+            reserved.pop(0)[1].release()
         self.note_progress()
 
     def note_progress(self) -> None:
@@ -132,7 +134,7 @@ class ResponseQueue:
 
     def drop(self) -> None:
         """Forget all responses, and cancel those that are pending."""
-        slots, self.slots, self.sendable = self.slots, deque(), []
+        slots, self.slots, self.sendable = self.slots, [], []
         self.parts = self.bytes = self.sendable_bytes = 0
         self.reserved.clear()
         for slot in slots:

@@ -35,6 +35,7 @@ SOURCES = (
     "raftkafka.listeners.clients.driver.produce",
     "raftkafka.listeners.clients.driver.round",
     "raftkafka.listeners.clients.driver.server",
+    "raftkafka.listeners.clients.outlet",
     "raftkafka.listeners.clients.responses",
     "raftkafka.listeners.receive_buffers",
     "raftkafka.model.commit_table",

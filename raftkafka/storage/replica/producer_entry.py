@@ -141,7 +141,8 @@ def with_batch(  # noqa: PLR0917 - compiled calls are positional
     at = _HEAD_BYTES + kept_bytes
     entry = objects.unfilled(at + _WRITTEN_BYTES)
     if before is not None and kept_bytes:
-        objects.put_bytes(entry, _HEAD_BYTES, before[len(before) - kept_bytes :])
+        objects.put_bytes(entry, 0, before)
+        objects.move(entry, _HEAD_BYTES, len(before) - kept_bytes, kept_bytes)
     _put_pair(entry, 0, epoch, coordinator_epoch)
     objects.put_little(entry, 8, open_from)
     objects.put_little(entry, 16, -1)

@@ -99,7 +99,7 @@ class Sequences:
         self.packed[producer_id] = producer_entry.with_batch(
             before, epoch, coordinator_epoch, open_from, base_sequence, base_offset, last_offset, timestamp_ms
         )
-        self._noted(base_offset, last_offset, producer_id, before)
+        Sequences._noted(self, base_offset, last_offset, producer_id, before)
         if before is None and len(self.packed) > self.capacity:
             self._forget_one(base_offset)
 

@@ -67,7 +67,7 @@ class SegmentEnd:
 
     def note(self, position: int, size: int, last_offset: int, max_timestamp: int) -> None:
         """Account for the batch at `position`, the current end, during an append or an index rebuild."""
-        self.note_timestamp(size, last_offset, max_timestamp)
+        SegmentEnd.note_timestamp(self, size, last_offset, max_timestamp)
         if self.until_index_bytes <= 0:
             assert self.index is not None
             self.index.add(last_offset - self.base_offset, position)

@@ -30,6 +30,7 @@ PARSE_NOTHING = {
     "listeners.clients.driver.produce",
     "listeners.clients.driver.round",
     "listeners.clients.driver.server",
+    "listeners.clients.outlet",
     "listeners.clients.responses",
     "listeners.receive_buffers",
     "model.table",

@@ -3,6 +3,7 @@ from libc.stdint cimport int64_t
 
 from raftkafka.listeners.clients.driver.round cimport Round, Step
 from raftkafka.listeners.clients.driver.server cimport Server
+from raftkafka.listeners.clients.outlet cimport Outlet
 from raftkafka.listeners.clients.responses cimport ResponseQueue, Slot
 from raftkafka.listeners.receive_buffers cimport ReceiveBuffer
 from raftkafka.model.table cimport Table
@@ -13,7 +14,9 @@ cdef class _Answer
 
 @cython.final
 cdef class Driver:
-    cdef readonly object owner, exchange, context, outlet, node, finished
+    cdef readonly object owner, exchange, context, node
+    cdef readonly list finished
+    cdef readonly Outlet outlet
     cdef readonly ResponseQueue responses
     cdef readonly Round round
     cdef public bint speaks_kafka, is_observed
@@ -28,6 +31,7 @@ cdef class Driver:
     cpdef bint take(self, view, bint is_admitted) except -1
     @cython.locals(server=Server)
     cdef Server _server_for(self, view)
+    @cython.locals(answer=_Answer)
     cpdef take_in_round(self, Step step, list writes)
     cdef bint _is_full(self) except -1
     @cython.locals(data="const unsigned char[::1]", at=int64_t, size=int64_t, size_max=int64_t)

@@ -6,13 +6,13 @@ the order of their arrival, and only while no limit of the connection is reached
 """
 
 import asyncio
-from collections import deque
 from collections.abc import Callable
 from typing import Any, Final
 
 from raftkafka.listeners.clients.driver.node import SERVERS, DrivenNode, new_server
 from raftkafka.listeners.clients.driver.round import POLLED_MAX_S, STEP_COST, Round, Step
 from raftkafka.listeners.clients.driver.server import Server
+from raftkafka.listeners.clients.outlet import Outlet
 from raftkafka.listeners.clients.responses import ResponseQueue, Slot
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.receive_buffers import ReceiveBuffer
@@ -32,7 +32,7 @@ _FRAME_COST: Final = STEP_COST // 64
 class Driver:
     """`owner` is the connection, and `exchange` its `Exchange`. Servers may read the public attributes."""
 
-    def __init__(self, owner: Any, exchange: Any, shared: Any, *, buffer: ReceiveBuffer, outlet: Any) -> None:
+    def __init__(self, owner: Any, exchange: Any, shared: Any, *, buffer: ReceiveBuffer, outlet: Outlet) -> None:
         self.owner = owner
         self.exchange = exchange
         self.context = exchange.context
@@ -42,7 +42,7 @@ class Driver:
         self.speaks_kafka = False
         self.round: Round | None = None
         """Set while the driver has served the last frame. The connection's next bytes then join this round."""
-        self.finished: deque[_Answer] = deque()
+        self.finished: list[_Answer] = []
         """Their tables have got their last result, and are not encoded yet."""
         self.is_observed = False
         """An observer wants the first frame. The exchange resets this when it has dispatched that."""
@@ -99,7 +99,7 @@ class Driver:
     def encode_finished(self) -> None:
         """May pause."""
         while self.finished:
-            self._answer(self.finished.popleft(), True)
+            self._answer(self.finished.pop(0), True)
 
     # In a round
 
@@ -109,8 +109,12 @@ class Driver:
             self.leave_round()
             return
         try:
-            while self.finished and self.finished[0].is_small():
-                self._answer(self.finished.popleft(), False)
+            while self.finished:
+                answer = self.finished[0]
+                if not answer.is_small():
+                    break
+                del self.finished[0]
+                self._answer(answer, False)
             if self._buffer.unread_bytes:
                 view = self._buffer.unread()
                 if not self._is_full() and (server := self._server_for(view)) is not None:
