@@ -8,9 +8,9 @@ from typing import Any
 from unittest.mock import patch
 
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.ports.object_store import StoreError
 from raftkafka.services.tiering import leader_retention
+from raftkafka.storage.journal import entries
 from tests.simulation.task_failures import TaskFailures
 from tests.simulation.world import SimNode, World
 from tests.support.faults.task_bugs import InjectedError, with_bugs
@@ -39,14 +39,12 @@ class Bug(TaskFailures):
     @contextmanager
     def planted(self) -> Iterator[None]:
         """Add the points of `with_bugs`, and two steps that the scenarios do not fail, to those of the world."""
-        complete = JournalWriter._complete
+        end_commit = entries.end_commit
         retained_from = leader_retention.retained_from
 
-        def failing_commit(writer: JournalWriter, commit: Any) -> None:
-            end_commit = writer._end_commit
+        def failing_commit(rows: entries.Rows) -> list[Any]:
             broken = [_BrokenPartition()] if self._fails(TaskKind.JOURNAL_COMMIT) else []
-            with patch.object(writer, "_end_commit", lambda rows: [*end_commit(rows), *broken]):
-                complete(writer, commit)
+            return [*end_commit(rows), *broken]
 
         async def failing_retention(*given: Any, **named: Any) -> Any:
             if self._fails(TaskKind.TIER_RETENTION):
@@ -55,7 +53,7 @@ class Bug(TaskFailures):
 
         with ExitStack() as patches:
             patches.enter_context(with_bugs(fails=self._fails, hangs=lambda kind: self._hangs and self._applies(kind)))
-            patches.enter_context(patch.object(JournalWriter, "_complete", failing_commit))
+            patches.enter_context(patch.object(entries, "end_commit", failing_commit))
             patches.enter_context(patch.object(leader_retention, "retained_from", failing_retention))
             yield
 
