@@ -16,7 +16,7 @@ from opentelemetry.sdk.trace.sampling import ALWAYS_OFF, ParentBased, Sampler, T
 from opentelemetry.trace import NonRecordingSpan, NoOpTracer, SpanContext, use_span
 
 import raftkafka
-from raftkafka.adapters.tracing import OpenTelemetrySpan, OpenTelemetryTracer
+from raftkafka.adapters.tracing.spans import OpenTelemetrySpan, OpenTelemetryTracer
 from raftkafka.ports.tracer import SpanKind
 
 _LOW_BITS: Final = TraceIdRatioBased.TRACE_ID_LIMIT.bit_length()
