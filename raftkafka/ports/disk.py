@@ -71,8 +71,8 @@ class File(Protocol):
 
     def truncate(self, size: int) -> None: ...
 
-    def preallocate(self, size: int) -> None:
-        """Reserve space up to `size` without changing the file's size; a refusal is not an error."""
+    def preallocate(self, size: int) -> bool:
+        """Reserve space up to `size` without changing the file's size. A refusal is not an error, and returns False."""
         ...
 
     def close(self) -> None: ...

@@ -15,5 +15,6 @@ def test_a_crash_in_any_kind_of_work_breaks_no_promise():
         assert not outcome.violations, f"make sim SCENARIO=journal SEED={seed}"
         actions.update(outcome.actions)
     assert [each for each in WORKS if not actions[f"crash during {each}"]] == []
+    assert actions["failed write"]
     assert actions["wrap of the journal"]
     assert actions["write during a held checkpoint"]

@@ -193,6 +193,7 @@ class OsFile:
 
     def _cut_partial_write(self, cause: OSError) -> None:
         try:
+            self._reserved = self.size
             os.ftruncate(self.descriptor, self.size)
         except OSError as error:
             raise StorageError(
@@ -254,13 +255,14 @@ class OsFile:
         self.size = self._reserved = size
         self._cuts += 1
 
-    def preallocate(self, size: int) -> None:
-        if size <= self._reserved or _fallocate is None:
-            return
-        fd = self.descriptor if self.descriptor >= 0 else self._opened()
-        # Ignore a failure (no space, not supported): the next call requests this range again.
-        if _fallocate(fd, _FALLOC_FL_KEEP_SIZE, self._reserved, size - self._reserved) == 0:
-            self._reserved = size
+    def preallocate(self, size: int) -> bool:
+        if size > self._reserved and _fallocate is not None:
+            fd = self.descriptor if self.descriptor >= 0 else self._opened()
+            start = max(self._reserved, self.size)
+            # After a failure (no space, not supported), the next call requests this range again.
+            if size <= start or _fallocate(fd, _FALLOC_FL_KEEP_SIZE, start, size - start) == 0:
+                self._reserved = size
+        return size <= self._reserved
 
     def close(self) -> None:
         if not self.is_closed:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 
+from raftkafka.broker.logs.cache_sweeper import CacheSweeper
 from raftkafka.broker.logs.damaged_copies import DamagedCopies
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.logs.journal_checkpointer import JournalCheckpointer
@@ -36,6 +37,8 @@ class DirectoryOpener:
     journal_bytes: int
     journaled_logs_max: int
     """The most logs of one directory that may rely on its journal."""
+    cache_bytes: int
+    """The most memory of one directory's write cache."""
     wants_journal: Callable[[], bool]
     new_id: Callable[[], bytes]
     on_space_change: Callable[[], None]
@@ -61,6 +64,7 @@ class DirectoryOpener:
             flusher=flusher,
             journal=journal,
             writer=writer,
+            sweeper=CacheSweeper(self.disk, directory.path, max_bytes=self.cache_bytes, on_failure=fail),
             space=DiskSpace(self.disk, directory.path, changed=self.on_space_change),
             on_failure=self.on_failure,
             found={log.topic_partition: log.topic for log in found},
@@ -87,7 +91,7 @@ class DirectoryOpener:
         if left is None:
             return None
         if left.damage is not None:
-            _log.error("%s: if the machine has lost power, records in %s may be missing", left.damage, directory.path)
+            _log.error("%s: the last records in %s may be missing", left.damage, directory.path)
             directory.admit_loss(left.damage, left.in_doubt(directory.state.logs))
         elif left.is_torn:
             _log.warning("the journal of %s ends with a write that a crash has left incomplete", directory.path)

@@ -14,6 +14,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Final
 
+from raftkafka.broker.logs.cache_sweeper import CacheSweeper
 from raftkafka.broker.logs.damaged_copies import DamagedCopies
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.logs.journal_checkpointer import JournalCheckpointer
@@ -46,6 +47,7 @@ class OpenLogDir:
     flusher: Flusher
     journal: Journal
     writer: JournalWriter
+    sweeper: CacheSweeper
     space: DiskSpace
     on_failure: Callable[[StorageError], None]
     found: dict[TopicIdPartition, str]
@@ -237,6 +239,7 @@ class OpenLogDir:
     def release(self) -> None:
         """Write nothing more, and unlock the directory."""
         self.checkpointer.stop()
+        self.sweeper.stop()
         self.copies.stop()
         self._late_sync.stop()
         self.space.close()

@@ -15,6 +15,7 @@ from dataclasses import replace
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.logs.cache_sweeper import CACHE_MAX_BYTES
 from raftkafka.broker.logs.directory_opener import DirectoryOpener
 from raftkafka.broker.logs.directory_table import DirectoryTable
 from raftkafka.broker.logs.found_logs import FoundLogs
@@ -96,6 +97,7 @@ class LogDirs:
             probe=probe,
             journal_bytes=settings.log.journal_bytes,
             journaled_logs_max=self._journaled_max,
+            cache_bytes=min(CACHE_MAX_BYTES // len(settings.log_dirs), settings.log.journal_bytes // 2),
             wants_journal=self._wants_journal,
             new_id=new_id,
             on_space_change=went_offline,

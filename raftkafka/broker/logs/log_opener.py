@@ -169,6 +169,8 @@ class LogOpener:
         if opened.failed is not None:
             log.take_offline(opened.failed)  # the failure has reached only the logs that were open
         partition = self._new_partition(opened, log)
+        if partition.syncs_always:
+            partition.appender.cache = opened.sweeper.cache
         opened.partitions[key] = partition
         if not log.is_saved:
             # Recovered bytes may still be in the page cache only.

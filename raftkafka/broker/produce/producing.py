@@ -160,7 +160,9 @@ class Producing:
         state: Appender = row.state
         row.base_offset = state.log_end_offset
         try:
-            duplicate = state.append_checked(row.batch, row.start, row.end, state.leader_epoch, table.now_ms)
+            duplicate = state.append_checked(
+                row.batch, row.start, row.end, state.leader_epoch, table.now_ms, table.acks == _ALL
+            )
         except StorageError as error:
             raise row.replica.write_failed(error) from error
         if duplicate is None:

@@ -24,7 +24,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.leader_connection import FETCH_GRACE_S
 from raftkafka.model.api.fetch import FetchPartition
 from raftkafka.model.backoff import Backoff
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import ErrorCode, StorageError
 from raftkafka.model.fetch_session import AskingSession
 from raftkafka.model.ids import NO_EPOCH, NodeId, Offset, TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS, pause, sliced
@@ -201,7 +201,8 @@ class Followed:
             return False
         # Without a session, the leader would answer each fetch at once with the log start that is not saved yet.
         awaits_save = session.refused and self._durable_start(partition) < partition.appender.log_start_offset
-        if awaits_save or (self.is_moving_in(partition) and partition.space.holds_up_copies()):
+        awaits_space = self.is_moving_in(partition) and partition.space.holds_up_copies()
+        if awaits_save or awaits_space or not _outlasts_process(partition):
             self.pausing.begin(key, until=now + LOOK_S)
             session.forget(key)
             return False
@@ -282,3 +283,14 @@ class Followed:
             # Up to three downloads follow each other, and each begins with a retry.
             pause_s = min(max(pause_s, len(self.refusals) / RETRIES_PER_S), NEW_LEADER_PAUSE_S * (1 + refusals // 16))
         self.pausing.begin(key, until=self._loop.time() + pause_s)
+
+
+def _outlasts_process(partition: Partition) -> bool:
+    """Write the cached records that are not synced yet: a leader with another flush policy counts the fetch offset."""
+    state = partition.appender
+    try:
+        if state.flushed_offset < state.log_end_offset:
+            state.segment.tail.write_out()
+    except StorageError:
+        return False  # the next sweep or sync takes the directory offline
+    return True

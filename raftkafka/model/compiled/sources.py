@@ -64,6 +64,7 @@ SOURCES = (
     "raftkafka.storage.read.planned_read",
     "raftkafka.storage.read.runs",
     "raftkafka.storage.segment.segment_end",
+    "raftkafka.storage.segment.write_cache",
     "raftkafka.wire.kafka.commit",
     "raftkafka.wire.kafka.cursor",
     "raftkafka.wire.kafka.fetch",

@@ -113,7 +113,7 @@ async def adopt_each(
     Raises:
         StartupError: the node is running, or its write journal is damaged or cannot be replayed.
     """
-    # After a power loss, a partition may look empty although the journal has its records.
+    # After a crash, a partition may look empty although the journal has its records.
     for path in log_paths(settings):
         if (replayed := await replay_journal(path)) is not None and replayed.losses:
             raise StartupError(

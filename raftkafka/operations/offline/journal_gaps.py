@@ -64,7 +64,7 @@ def _compare(directory: Path, segments: list[str]) -> Iterator[Gap]:
     if left is None:
         return
     if left.damage is not None:
-        yield Gap(file=journal, position=None, text=f"records may be missing after a power loss: {left.damage}")
+        yield Gap(file=journal, position=None, text=f"records may be missing: {left.damage}")
     for path, log in logs.items():
         of_log = left.pieces.get(keys[log], []) if log in keys else []
         pieces = [each for each in of_log if file_name(each.base_offset) == os.path.basename(path)]

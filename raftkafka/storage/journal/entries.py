@@ -1,7 +1,7 @@
 """Copies the newest bytes of many logs into one commit of the journal, and marks them durable after its sync.
 
-The bytes are read back from the page cache, so an append knows nothing of the journal, and the appends of a log since
-its last commit share one entry.
+The bytes come from the write cache, or else from the page cache. So an append knows nothing of the journal, and the
+appends of a log since its last commit share one entry.
 """
 
 from typing import Any, Final
@@ -55,8 +55,12 @@ def add_entry(state: Appender, room: memoryview, at: int, sequence: int, size_ma
     size = segment.size - start
     if not segment.takes_journal or segment.file is None or not 0 < size <= size_max:
         return 0
-    if not _read_back(segment.file, room, at + _ENTRY_BYTES, size, start):
-        return 0  # the log is synced by itself, and fails alone
+    if start >= segment.tail.start:
+        segment.tail.copy(start, size, room, at + _ENTRY_BYTES)
+    else:
+        segment.tail.write_out()
+        if not _read_back(segment.file, room, at + _ENTRY_BYTES, size, start):
+            return 0  # the log is synced by itself, and fails alone
     head = state.journal_key + _pack_place(segment.base_offset, start, size)
     for index in range(_ENTRY_BYTES):
         room[at + index] = head[index]

@@ -1,6 +1,8 @@
 cimport cython
 from libc.stdint cimport int64_t
 
+from raftkafka.storage.segment.segment_end cimport SegmentEnd
+
 @cython.final
 cdef class ReadResult:
     cdef public object records, aborted
@@ -18,7 +20,8 @@ cdef class Hints:
 @cython.final
 cdef class PlannedRead:
     cdef readonly Hints hints
-    cdef readonly object offset, segment, rules
+    cdef readonly SegmentEnd segment
+    cdef readonly object offset, rules
     cdef readonly int64_t changes, position, available_bytes
     cdef readonly bint reaches_end
     cdef public int64_t max_bytes

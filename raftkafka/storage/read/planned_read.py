@@ -115,7 +115,9 @@ class PlannedRead:
         if size > max_bytes:
             size = self._size(max_bytes)
         segment = self.segment
-        stretch = segment.file or segment.opened(), self.position, size, self.rules
+        if self.position >= segment.tail.start:
+            return self._result(segment.tail.read_run(self.position, size, self.rules), max_bytes)
+        stretch = segment.opened(), self.position, size, self.rules
         read = self.hints.disk.read_cached_run(stretch, as_region=as_region)
         return None if read is None else self._result(read, max_bytes)
 
@@ -148,7 +150,7 @@ async def read_off_loop(plans: Sequence[PlannedRead], *, as_regions: bool = Fals
     for each in plans:
         if each.changes == each.hints.changes:
             try:
-                file = each.segment.file or each.segment.opened()
+                file = each.segment.opened()
             except (CorruptionError, StorageError) as error:
                 each.read = error
             else:

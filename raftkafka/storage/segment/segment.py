@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Final
 
 from raftkafka.model.disk_room import DiskRoom
@@ -31,7 +32,7 @@ ASIDE_SUFFIX: Final = ".aside"
 DROPPED_SUFFIX: Final = "-dropped"
 """Ends the name of a segment's file that only the operator removes."""
 PREALLOCATE_FROM_BYTES: Final = 1 << 20
-"""Smaller segments are not preallocated, so that ten thousand quiet partitions do not fill a disk."""
+"""Smaller segments reserve space only for cached bytes, so that ten thousand quiet partitions do not fill a disk."""
 PREALLOCATE_SHARE: Final = 256
 """A segment takes at most 1 / PREALLOCATE_SHARE of the disk's room ahead. Other logs cannot use that space, and the
 controller, which plans with the sizes of logs, does not expect it to go.
@@ -104,6 +105,7 @@ class Segment(SegmentEnd):
 
     def begin_sync(self) -> list[File]:
         """Start a sync of the current content, and return the files to sync."""
+        self.tail.close()
         self.syncing_size = self.size
         self.cut_is_syncing = True
         return [self.opened(), *self._index_files]
@@ -121,6 +123,8 @@ class Segment(SegmentEnd):
         self._index_files.clear()
 
     def opened(self) -> File:
+        """The file, with all bytes of the segment."""
+        self.tail.write_out()
         if self.file is None:
             try:
                 self.file = self._disk.open(self.path)
@@ -221,6 +225,7 @@ class Segment(SegmentEnd):
     def seal(self) -> None:
         """No more appends: give back preallocated space and write the indexes (they stay in memory for now)."""
         self.end_room()
+        self.tail.close()
         self.opened().truncate(self.size)
         self.write_indexes()
 
@@ -272,6 +277,7 @@ class Segment(SegmentEnd):
 
         The largest timestamp falls back to the last time index entry. The caller must account for later batches.
         """
+        self.tail.close()
         self.opened().truncate(size)
         self.rebuilding = None
         if self.index is not None and self.time_index is not None:
@@ -312,6 +318,8 @@ class Segment(SegmentEnd):
     def close(self) -> None:
         self.takes_journal = False
         self.end_room()
+        with suppress(StorageError):  # the tail stays open, and the next sweep or sync reports it
+            self.tail.close()
         self._close_index_files()
         if self.file is not None:
             self.file.close()

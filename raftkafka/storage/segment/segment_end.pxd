@@ -1,9 +1,12 @@
 from libc.stdint cimport int64_t
 
+from raftkafka.storage.segment.write_cache cimport Tail
+
 cdef int64_t _HEADER_BYTES
 
 cdef class SegmentEnd:
     cdef public object file, index, time_index, write
+    cdef readonly Tail tail
     cdef public bytearray offset_entries
     cdef public int64_t base_offset, next_offset, size, last_append_ms, max_timestamp, max_timestamp_offset
     cdef public int64_t index_interval_bytes, until_index_bytes, _indexed_timestamp

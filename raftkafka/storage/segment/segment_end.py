@@ -1,4 +1,4 @@
-"""The part of a segment that grows with an append: its end, its index entries, and its room."""
+"""The part of a segment that grows with an append: its end, its cached tail, its index entries, and its room."""
 
 from collections.abc import Callable, Sequence
 from typing import Final
@@ -7,6 +7,7 @@ from raftkafka.model.ids import NO_TIMESTAMP
 from raftkafka.ports.disk import Bytes, File
 from raftkafka.record import header
 from raftkafka.storage.segment.index import OffsetIndex, TimeIndex
+from raftkafka.storage.segment.write_cache import Tail
 
 _HEADER_BYTES: Final = header.HEADER_BYTES
 
@@ -16,6 +17,8 @@ class SegmentEnd:
 
     def __init__(self, base_offset: int, size: int, index_interval_bytes: int) -> None:
         self.file: File | None = None
+        """It may lack bytes of the `tail`. Readers call `Segment.opened`."""
+        self.tail = Tail()
         self.base_offset = self.next_offset = base_offset
         self.size = size
         self.last_append_ms: int = NO_TIMESTAMP

@@ -158,6 +158,7 @@ class Segments:
     def roll(self) -> Segment:
         """Start a new active segment. The next group sync covers the old one."""
         old = self.active
+        old.tail.close()
         self.before_roll(old)
         new = Segment.create(
             self._disk, self._directory, old.next_offset, index_interval_bytes=self._config.index_interval_bytes

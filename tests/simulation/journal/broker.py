@@ -13,11 +13,13 @@ from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.image import PartitionState
-from raftkafka.model.errors import ApiError, ErrorCode, StorageError
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import BrokerEpoch, LeaderEpoch, NodeId, Offset, TopicId, TopicIdPartition
 from raftkafka.ports.probe import NullProbe
+from raftkafka.record.batch_cursor import BatchCursor
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import stamp
+from raftkafka.storage.replica import append_rules
 from tests.simulation.journal.disk import AimedDisk
 from tests.simulation.journal.model import Batch, Promised
 
@@ -149,6 +151,48 @@ class Broker:
             self.directory.writer.request(partition)
             partition.set_follower_watermark(Offset(log.flushed_offset - random.randrange(8)))
         self.lives.appended += log.log_end_offset - first
+
+    def append_unsynced(self, at: int) -> None:
+        """As a Produce with acks=1."""
+        partition, promised, now_ms = self.open_logs[at], self.promised[at], self._now_ms()
+        if not partition.is_leader:
+            return
+        state, key = partition.appender, b"%d" % self.random.randrange(4)
+        batch, offset = encode_records([(key, self.random.randbytes(8), now_ms, ())]), state.log_end_offset
+        stamp(batch, 0, offset, partition.leader_epoch)
+        promised.batches[offset] = Batch(key, bytes(batch))
+        try:
+            state.append_checked(BatchCursor(memoryview(batch)), 0, len(batch), state.leader_epoch, now_ms, False)
+        except StorageError as error:
+            partition.write_failed(error)
+            raise
+        append_rules.announce(state, partition, len(batch), 1)
+        promised.written = offset + 1
+        self.lives.appended += 1
+
+    def read(self, at: int) -> None:
+        """A fetch near the end of the log gets what was appended (W6)."""
+        partition, promised = self.open_logs[at], self.promised[at]
+        log, end = partition.log, partition.log.log_end_offset
+        offset = max(log.log_start_offset, end - self.random.choice([1, 1, 2, 9]))
+        try:
+            read = log.reads.read(Offset(offset), max_bytes=1 << 20, end=end)
+        except CorruptionError as error:
+            self.lives.violate(f"W6: {error}")
+            return
+        except StorageError as error:
+            partition.take_offline(error)
+            raise
+        if read is not None and offset < end:
+            newest = promised.batches.get(end - 1)
+            reaches_end = read.next_offset == end and (newest is None or read.records.endswith(newest.content))
+            if not (reaches_end or read.ends_segment or log.config.compacts):
+                self.lives.violate(f"W6: a read of {log} from {offset} ends at {read.next_offset}, and not at {end}")
+
+    def check_memory(self) -> None:
+        used = sum(len(each.appender.segment.tail.content) for each in self.open_logs.values())
+        if used > self.lives.node.settings.log.journal_bytes // 2:
+            self.lives.violate(f"W7: the write cache takes {used} bytes")
 
     def _answered(self, token: tuple[Promised, int], code: ErrorCode) -> None:
         if code is ErrorCode.NONE and self.disk.process.alive:

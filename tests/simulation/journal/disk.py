@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from raftkafka.model.errors import DiskFullError
+from raftkafka.model.errors import DiskFullError, StorageError
 from raftkafka.ports.disk import File
 from raftkafka.storage.journal.layout import JOURNAL_FILE
 from tests.support.simulated.disk import ProcessDisk, SimDisk
@@ -52,6 +52,9 @@ class AimedDisk(ProcessDisk):
         self.is_checkpointing: Callable[[], bool] = lambda: False
         self.copies_on_write = False
         """Whether a full disk also refuses to overwrite."""
+        self.write_failure_chance = 0.0
+        """That of each append to a segment, if the process has not had a failed one."""
+        self.has_failed_write = False
         self.slow_chance = 0.0
         self.gate = asyncio.Event()
         self.gate.set()
@@ -64,6 +67,10 @@ class AimedDisk(ProcessDisk):
         super().check(step, path)
         if step == "write_at" and self.copies_on_write and self.free_bytes(path) < 4096:
             raise DiskFullError(f"cannot write to {path}: no space left on device")
+        may_fail = step == "append" and path.endswith(".log") and self.write_failure_chance
+        if may_fail and not self.has_failed_write and self.host.random.random() < self.write_failure_chance:
+            self.has_failed_write = True
+            raise StorageError(f"cannot write to {path}: input/output error")
 
     def _work(self, step: str, path: str) -> str:
         frame: Any = sys._getframe(2)

@@ -28,6 +28,8 @@ class Promised:
     batches: dict[int, Batch] = field(default_factory=dict)
     """By offset, from just before their append until their removal."""
     acknowledged: int = 0
+    written: int = 0
+    """Records below it were acknowledged with acks=1, so only a power loss or a failed disk may take them."""
     committed: int = 0
     """The highest high watermark. Compaction may have relied on the records below it."""
     start: int = 0
@@ -63,6 +65,7 @@ class Promised:
             min(self.acknowledged, offset),
             min(self.committed, offset),
         )
+        self.written = min(self.written, offset)
         for each in [each for each in self.batches if each >= offset]:
             batch = self.batches.pop(each)
             self.truncated[batch.content] = batch
@@ -85,14 +88,15 @@ class Promised:
             else:
                 found[offset] = batch
         newest = {batch.key: offset for offset, batch in found.items()} if log.config.compacts else {}
-        owed = min(self.acknowledged, end) if reported else self.acknowledged
+        owed = max(self.acknowledged, self.written)
+        owed = min(owed, end) if reported else owed
         lost = [
             offset
             for offset, batch in self.batches.items()
             if self.start <= offset < owed and offset not in found and newest.get(batch.key, -1) < offset
         ]
         if lost or end < owed:
-            problems.append(f"W1: {self} ends at {end} and lacks {lost[:5]}, of {self.acknowledged} acknowledged")
+            problems.append(f"W1: {self} ends at {end} and lacks {lost[:5]}, of {owed} acknowledged")
         if log.log_start_offset < self.saved_start:
             problems.append(f"W2: {self} starts at {log.log_start_offset}, and had saved {self.saved_start}")
         if reported and not is_journal_damaged:
@@ -106,7 +110,8 @@ class Promised:
 def _batches(log: Log, disk: SimDisk, end: int) -> Iterator[tuple[int, bytes]]:
     """The batches below `end` that have a record. A read through the log would wait, and the log might change."""
     for segment in log._segments:
-        content = bytes(disk.inode(segment.path).content[: segment.size])
+        tail, stored = segment.tail, disk.inode(segment.path).content
+        content = bytes(stored[: tail.start] + tail.content)[: segment.size]
         for batch in walk(content):
             if batch.base_offset >= end or batch.position + batch.size > len(content):
                 break

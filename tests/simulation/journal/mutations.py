@@ -1,4 +1,4 @@
-"""Deliberate bugs of the write journal, one for each of its traps."""
+"""Deliberate bugs of the write journal and the write cache, one for each of its traps."""
 
 from __future__ import annotations
 
@@ -11,10 +11,12 @@ from raftkafka.broker.logs import directory_opener, journal_checkpointer
 from raftkafka.broker.logs.journal_checkpointer import JournalCheckpointer
 from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.model.errors import DiskFullError, SyncFailedError
+from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.directory.log_directory import LogDirectory
 from raftkafka.storage.journal import replay
-from raftkafka.storage.segment.segment import file_name
+from raftkafka.storage.segment.segment import Segment, file_name
 from raftkafka.storage.segment.segments import Segments
+from raftkafka.storage.segment.write_cache import Tail, WriteCache
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.journal.scenario import SCENARIO
 from tests.simulation.mutations import _do_not_wait, _replaced
@@ -169,6 +171,49 @@ def release_before_the_segments_are_synced() -> Bug:
     return _replaced(JournalCheckpointer, "_save", lambda _: _do_not_wait)
 
 
+def cache_what_is_acknowledged_at_once() -> Bug:
+    """A batch with acks=1 stays in memory."""
+
+    def always(original: Any) -> Any:
+        return lambda self, *given: original(self, *given[:-1], True)
+
+    return _replaced(Appender, "append_checked", always)
+
+
+def ignore_a_failed_write_of_cached_bytes() -> Bug:
+    """A checkpoint goes on without the bytes that it could not write."""
+
+    def ignoring(original: Any) -> Any:
+        def close(self: Tail) -> None:
+            try:
+                original(self)
+            except SyncFailedError:
+                self._failure, self._written = None, self._size
+                original(self)
+
+        return close
+
+    return _replaced(Tail, "close", ignoring)
+
+
+def read_the_file_without_its_tail() -> Bug:
+    """Only a sync, a roll or a sweep writes the cached bytes, and a reader does not."""
+    return _replaced(Segment, "opened", lambda original: lambda self: self.file or original(self))
+
+
+def cache_without_a_limit() -> Bug:
+    """Each log may have a whole piece."""
+
+    def unlimited(original: Any) -> Any:
+        def grow(self: Tail, cache: WriteCache, needed: int) -> bool:
+            cache.limit_bytes = 1 << 40
+            return bool(original(self, cache, needed))
+
+        return grow
+
+    return _replaced(Tail, "_grow", unlimited)
+
+
 HUNTS = Hunts(
     SCENARIO,
     Hunt(replay_what_was_truncated, "W2"),
@@ -183,5 +228,9 @@ HUNTS = Hunts(
     Hunt(stall_writes_for_a_checkpoint, "W4"),
     Hunt(skip_the_replay_on_a_full_disk, "W3", ("power", "disk_full")),
     Hunt(release_before_the_segments_are_synced, "W1"),
+    Hunt(cache_what_is_acknowledged_at_once, "W1", ("kill",)),
+    Hunt(ignore_a_failed_write_of_cached_bytes, "W3", ("kill", "failing_write")),
+    Hunt(read_the_file_without_its_tail, "W6"),
+    Hunt(cache_without_a_limit, "W7"),
     seeds_max=1_000,
 )

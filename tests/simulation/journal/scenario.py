@@ -28,7 +28,7 @@ from tests.simulation.world import World
 from tests.support.simulated.disk import DeadProcessError, Directory, Inode, ProcessDisk
 from tests.support.simulated.loop import Incarnation
 
-FAULTS = ("kill", "power", "stop", "disk_full", "failing_sync", "slow_disk", "bit_flip")
+FAULTS = ("kill", "power", "stop", "disk_full", "failing_sync", "failing_write", "slow_disk", "bit_flip")
 MODES = ("none", "all", "some", "reordered", "holes")
 AT_A_START = ("replay", "replay", "removal", "recovery", "creation")
 """The work at which a second crash follows the first."""
@@ -118,7 +118,7 @@ class Lives(Feature):
 
     @property
     def _is_excused(self) -> bool:
-        return self._was_full or self.node.disk.failed_syncs > self._failed_before
+        return self._was_full or self._disk.has_failed_write or self.node.disk.failed_syncs > self._failed_before
 
     @contextmanager
     def excusing(self) -> Iterator[None]:
@@ -151,9 +151,11 @@ class Lives(Feature):
         self.tell(f"{node.host} starts")
         host.capacity_bytes, host.sync_failures, self._failed_before = ROOMY_BYTES, 0, host.failed_syncs
         self._broker, self._was_full, self._aim = None, False, ""
-        disk = AimedDisk(host, process, on_step=self._on_step)
+        disk = self._disk = AimedDisk(host, process, on_step=self._on_step)
+        host.keeps_reservations = not self._copies_on_write
         if not is_last:
             disk.copies_on_write, disk.slow_chance = self._copies_on_write, 0.1 * ("slow_disk" in self._faults)
+            disk.write_failure_chance = 0.02 * ("failing_write" in self._faults)
             if {"kill", "power"} & set(self._faults):
                 self._aim = random.choice(AT_A_START if random.random() < 0.25 else WORKS)
                 self._steps_left = random.randint(1, random.choice([2, 6, 40]))
@@ -219,6 +221,10 @@ class Lives(Feature):
         self.tell(f"crash during: {work}")
         self.world.note_fault(kind if kind == "kill" else f"power ({mode})")
         self.actions[f"crash during {work}"] += 1
+        self.actions["failed write"] += self._disk.has_failed_write
+        if kind != "kill" or self.node.disk.failed_syncs > self._failed_before:
+            for each in self.promised:
+                each.written = 0
         if kind == "kill":
             self.world.kill(1)
         else:

@@ -21,6 +21,8 @@ class Workload:
         self._steps: dict[Callable[[int], object], float] = {
             self._append_to_some: 50,
             lambda at: broker.append(at, self._random.choice([5_000, 12_000])): 2,
+            broker.append_unsynced: 8,
+            broker.read: 8,
             broker.change_role: 2,
             lambda at: broker.truncate(at, restarts=False): 4,
             lambda at: broker.truncate(at, restarts=True): 0.7,
@@ -49,6 +51,7 @@ class Workload:
             if online := self._online():
                 with self._lives.excusing():
                     step(random.choice(online))
+                broker.check_memory()
             await asyncio.sleep(random.choice([0, 0.0003, 0.001, 0.004]))
 
     def _online(self) -> list[int]:

@@ -31,7 +31,7 @@ Operation = bytes | int | tuple[int, bytes]
 class Inode:
     """A file: its visible content, its durable content, and the numbered operations that are not synced yet."""
 
-    __slots__ = ("content", "durable", "first", "has_lost_pages", "modified_ms", "pending")
+    __slots__ = ("content", "durable", "first", "has_lost_pages", "modified_ms", "pending", "reserved")
 
     def __init__(self, modified_ms: int = 0) -> None:
         self.modified_ms = modified_ms
@@ -39,6 +39,8 @@ class Inode:
         self.durable = bytearray()
         self.first = 0
         self.has_lost_pages = False
+        self.reserved = 0
+        """Writes up to this size succeed on a full disk."""
         self.pending: list[Operation] = []
 
     @property
@@ -96,7 +98,7 @@ class Inode:
         self.content = content
         self.durable = bytearray(content)
         self.pending.clear()
-        self.has_lost_pages = False
+        self.has_lost_pages, self.reserved = False, 0
 
 
 def _replay(content: bytearray, operation: Operation) -> None:
@@ -177,6 +179,8 @@ class SimDisk:
         self.root = Directory()
         self.locks: dict[str, Incarnation] = {}
         self.capacity_bytes = 1 << 40
+        self.keeps_reservations = True
+        """False for a file system that copies on write."""
         self.sync_s = (0.0002, 0.003)
         self.cold_chance = 0.02
         self.sync_failures = 0
@@ -266,10 +270,10 @@ class SimDisk:
             if self.steps_left == 0:
                 self.on_last_step()
 
-    def reserve(self, written: Bytes, path: str) -> None:
+    def reserve(self, written: Bytes, path: str, *, is_reserved: bool = False) -> None:
         count = len(written)
         self.on_write(path, count)
-        if self.used_bytes + count > self.capacity_bytes:
+        if self.used_bytes + count > self.capacity_bytes and not (is_reserved and self.keeps_reservations):
             raise DiskFullError(f"cannot write to {path}: no space left on device")
         self.used_bytes += count
         self.trace(path, count, zlib.crc32(written))
@@ -310,7 +314,7 @@ class SimFile:
     def append(self, buffers: Sequence[Bytes]) -> None:
         self.check("append")
         written = b"".join(buffers)
-        self.disk.host.reserve(written, self._path)
+        self.disk.host.reserve(written, self._path, is_reserved=self.size + len(written) <= self.inode.reserved)
         self.inode.modified_ms = self.disk.host.now_ms()
         self.inode.content += written
         self.inode.pending.append(written)
@@ -320,7 +324,7 @@ class SimFile:
         assert position <= self.size, self._path
         written = bytes(content)
         if beyond := written[self.size - position :]:
-            self.disk.host.reserve(beyond, self._path)
+            self.disk.host.reserve(beyond, self._path, is_reserved=position + len(written) <= self.inode.reserved)
         self.inode.modified_ms = self.disk.host.now_ms()
         _replay(self.inode.content, (position, written))
         self.inode.pending.append((position, written))
@@ -337,6 +341,7 @@ class SimFile:
 
     def truncate(self, size: int) -> None:
         self.check("truncate")
+        self.inode.reserved = 0
         if size > self.size:
             self.append([bytes(size - self.size)])
         elif size < self.size:
@@ -345,7 +350,11 @@ class SimFile:
             self.inode.pending.append(size)
             self.disk.host.release(deleted, self._path)
 
-    def preallocate(self, size: int) -> None: ...
+    def preallocate(self, size: int) -> bool:
+        """Only segments get a reservation, so that a full disk reaches Raft at once. It takes no space from other files."""
+        if self._path.endswith(".log") and size - self.size <= self.disk.free_bytes(self._path):
+            self.inode.reserved = max(self.inode.reserved, size)
+        return size <= self.inode.reserved
 
     def close(self) -> None:
         if not self.closed:

@@ -100,10 +100,10 @@ class StoppableDisk(MemoryDisk):
 class Node:
     """It leads partition 0 of each topic alone, so a high watermark shows what is acknowledged."""
 
-    def __init__(self, level=LOG_STATE, *, journal_bytes=128 << 10):
+    def __init__(self, level=LOG_STATE, *, journal_bytes=128 << 10, **log):
         self.disk, self.level = StoppableDisk(), level
         settings = Settings(log_dirs=(Path("/data"),))
-        self._settings = replace(settings, log=replace(settings.log, journal_bytes=journal_bytes))
+        self._settings = replace(settings, log=replace(settings.log, journal_bytes=journal_bytes, **log))
         self._ids = count(1)
         self.failures = []
 
