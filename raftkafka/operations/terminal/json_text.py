@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from json.encoder import encode_basestring, encode_basestring_ascii
 from typing import Final
 
 _encode: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
@@ -16,4 +17,13 @@ def json_text(value: object, *, ascii_only: bool = False) -> str:
     """Serialize `value` as a single line of JSON."""
     if ascii_only:
         return _encode_ascii(value)
-    return _OBEYED.sub(lambda found: f"\\u{ord(found[0]):04x}", _encode(value))
+    return _OBEYED.sub(_escape, _encode(value))
+
+
+def json_string(text: str) -> str:
+    """As `json_text`, but faster: ASCII needs no second pass."""
+    return encode_basestring_ascii(text) if text.isascii() else _OBEYED.sub(_escape, encode_basestring(text))
+
+
+def _escape(found: re.Match[str]) -> str:
+    return f"\\u{ord(found[0]):04x}"

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from base64 import b64encode
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, Final
+from typing import Final
 
 from raftkafka.cli.escapes import unescaped
 from raftkafka.client.types import TopicPartition
-from raftkafka.operations.terminal.json_text import json_text
+from raftkafka.operations.terminal.json_text import json_string
 from raftkafka.record.iterate import Record
 
 Form = Callable[[TopicPartition, Record], bytes]
@@ -42,8 +42,24 @@ def offset_line(partition: TopicPartition, record: Record) -> bytes:
 
 
 def json_line(partition: TopicPartition, record: Record) -> bytes:
-    """A JSON document with everything that the record holds."""
-    return json_text(document(partition, record)).encode() + b"\n"
+    """A JSON document with everything that the record holds. Encoding a dict would take over twice as long."""
+    offset, timestamp_ms, key, value, headers = record
+    listed = ",".join([f'{{"name":{json_string(name)},"value{_member(each)}}}' for name, each in headers])
+    mark = f',"transaction":"{record.transaction}"' if isinstance(record, MarkedRecord) else ""
+    return (
+        f'{{"topic":{json_string(partition.topic)},"partition":{partition.partition},"offset":{offset},'
+        f'"timestamp":{timestamp_ms},"key{_member(key)},"value{_member(value)},"headers":[{listed}]{mark}}}\n'
+    ).encode()
+
+
+def _member(content: bytes | None) -> str:
+    """The end of a member's name, and its value. JSON has no bytes, so invalid UTF-8 gets base64 and another name."""
+    if content is None:
+        return '":null'
+    try:
+        return '":' + json_string(content.decode())
+    except UnicodeDecodeError:
+        return f'_base64":"{b64encode(content).decode()}"'
 
 
 def template(text: str) -> Form:
@@ -95,26 +111,3 @@ def _time(timestamp_ms: int) -> bytes:
 
 
 FORMS: Final[Mapping[str, Form]] = {"value": value_line, "offset": offset_line, "json": json_line}
-
-
-def document(partition: TopicPartition, record: Record) -> dict[str, Any]:
-    return {
-        "topic": partition.topic,
-        "partition": partition.partition,
-        "offset": record.offset,
-        "timestamp": record.timestamp_ms,
-        **_text_or_base64("key", record.key),
-        **_text_or_base64("value", record.value),
-        "headers": [{"name": name, **_text_or_base64("value", value)} for name, value in record.headers],
-        **({"transaction": record.transaction} if isinstance(record, MarkedRecord) else {}),
-    }
-
-
-def _text_or_base64(name: str, value: bytes | None) -> dict[str, str | None]:
-    """JSON has no bytes: use text for valid UTF-8, otherwise base64 under a different key."""
-    if value is None:
-        return {name: None}
-    try:
-        return {name: value.decode()}
-    except UnicodeDecodeError:
-        return {f"{name}_base64": b64encode(value).decode()}

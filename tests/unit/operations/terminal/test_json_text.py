@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from raftkafka.operations.terminal.json_text import json_text
+from raftkafka.operations.terminal.json_text import json_string, json_text
 
 
 @pytest.mark.parametrize("text", ["세계", "café", "😀", "가\u3000나", "a\u200db"])
@@ -21,3 +21,8 @@ def test_what_a_terminal_obeys_is_escaped(text):
     assert text not in written
     assert json.loads(written) == [text]
     assert written.encode().isascii()
+
+
+def test_a_string_by_itself_gets_the_same_escapes():
+    texts = [start + chr(code) for code in [*range(0x2100), 0xD800, 0x1F600] for start in ("", "é")]
+    assert list(map(json_string, texts)) == list(map(json_text, texts))
