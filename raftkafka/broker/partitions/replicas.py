@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, cast
+from typing import Any, Final, cast
 
 from raftkafka.broker.partitions.disk_space import DiskSpace, Health
 from raftkafka.broker.partitions.fitness import should_step_back
@@ -15,6 +15,7 @@ from raftkafka.storage.append.appender import Appender
 
 Targets = dict[int, tuple[Appender, Partition]]
 """The partitions of one topic by their index, each with its append state."""
+NO_TARGETS: Final[Targets] = {}
 
 
 class ReplicaTable:
@@ -67,10 +68,9 @@ class ReplicaTable:
 
     def leads_all(self, rows: tuple[Any, ...]) -> bool:
         """Whether this node leads the partition of each row of a request. May pause."""
-        find = self.find
         for row in sliced_sparsely(rows):
-            partition = find((row.topic_id, row.partition))
-            if partition is None or partition.appender.leader is None:
+            target = self.targets.get(row.topic_id, NO_TARGETS).get(row.partition)
+            if target is None or target[0].leader is None:
                 return False
         return True
 

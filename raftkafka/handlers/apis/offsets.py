@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.partitions.replicas import NO_TARGETS, ReplicaTable
 from raftkafka.broker.turns import in_slices
 from raftkafka.handlers.requests.services import Routes, Services
 from raftkafka.model.api import offsets as api
@@ -34,6 +34,7 @@ from raftkafka.model.slices import pause, sliced, sliced_sparsely
 from raftkafka.storage.log import LogChangedError
 from raftkafka.storage.read.lookup import Finished, Found, HeavySearchError, only_light
 from raftkafka.storage.replica import append_rules
+from raftkafka.storage.replica.append_state import AppendState
 
 SEARCHES_AT_ONCE: Final = 32
 """In the object store, for one request."""
@@ -137,9 +138,10 @@ class OffsetsHandler:
     ) -> api.ListOffsetsPartitionResponse:
         if wanted.timestamp >= 0 or wanted.timestamp == api.MAX_TIMESTAMP:
             pause()  # only a search reads the disk, so the other rows share their yield points
-        while (partition := self._replicas.find((wanted.topic_id, wanted.partition))) is not None:
+        while (target := self._replicas.targets.get(wanted.topic_id, NO_TARGETS).get(wanted.partition)) is not None:
+            state, partition = target
             try:
-                return _find(partition, wanted, replica, committed, is_native)
+                return _find(state, partition, wanted, replica, committed, is_native)
             except LogChangedError:
                 continue
             except ApiError as error:
@@ -219,20 +221,22 @@ class OffsetsHandler:
         return ErrorCode.NOT_LEADER_OR_FOLLOWER if is_known else ErrorCode.UNKNOWN_TOPIC_ID
 
 
-def _find(
-    partition: Partition, wanted: api.ListOffsetsPartition, replica: bool, committed: bool, is_native: bool
+def _find(  # noqa: PLR0917 - keywords would slow each row
+    state: AppendState,
+    partition: Partition,
+    wanted: api.ListOffsetsPartition,
+    replica: bool,
+    committed: bool,
+    is_native: bool,
 ) -> api.ListOffsetsPartitionResponse:
-    state = partition.appender
+    """Monitors ask for the ends of all partitions. These rows read only `state`, and so few lines of the processor's cache."""
     append_rules.check_leader(state, wanted.current_leader_epoch)
     if wanted.timestamp in _PLACES:
         return _found(wanted, (NO_TIMESTAMP, *_place(partition, wanted.timestamp)))
-    assert state.leader is not None
     is_final = replica or state.leader.hw_serves_consumers()
     if not is_final and (wanted.timestamp == api.LATEST or state.leader.is_hidden):
         raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
-    end = (
-        partition.log.log_end_offset if replica else partition.last_stable_offset if committed else state.high_watermark
-    )
+    end = state.log_end_offset if replica else partition.last_stable_offset if committed else state.high_watermark
     if wanted.timestamp != api.LATEST:
         # An earlier leader may have served any record of the log.
         searched, visible = end if is_final else partition.log.log_end_offset, _Visible(end, is_final)
