@@ -276,6 +276,6 @@ def _plain(annotation: object) -> str:
 def _shown(value: object) -> str:
     if isinstance(value, Enum):
         return str(value) if not isinstance(value, int) else f"{type(value).__name__}.{value.name}"
-    if inspect.isfunction(value) or inspect.isclass(value):
+    if inspect.isroutine(value) or inspect.isclass(value):
         return value.__name__
     return _ADDRESS.sub("", repr(value))
