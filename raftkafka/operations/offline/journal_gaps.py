@@ -1,7 +1,7 @@
 """Finds the segments that lack bytes which the write journal of their log directory has.
 
-It writes and locks nothing, so the node may run. A running node changes its journal and its segments between
-two reads, so a finding counts only if a second comparison repeats it.
+It writes nothing, so the node may run. A running node changes its journal and its segments between two reads, so a
+finding counts only if a second comparison repeats it. It also has the end of a segment only in its write cache.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.escaping import shell_command
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import PartitionIndex, TopicIdPartition
-from raftkafka.storage.directory.log_directory import PARTITION_METADATA_FILE, decode_topic_id
+from raftkafka.operations.offline.kafka_files import is_locked
+from raftkafka.storage.directory.log_directory import LOCK_FILE, PARTITION_METADATA_FILE, decode_topic_id
 from raftkafka.storage.directory.state_format import STATE_FILES
 from raftkafka.storage.journal.layout import EXPECTED_FILE, JOURNAL_FILE
 from raftkafka.storage.journal.replay import Piece, read_journal
@@ -85,7 +86,7 @@ def _key_of(log: Path) -> TopicIdPartition | None:
 
 
 def _gap(path: str, pieces: list[Piece], directory: Path) -> Gap | None:
-    lacking = []
+    lacking, is_only_short = [], True
     with open(path, "rb") as file:
         size = os.fstat(file.fileno()).st_size
         for _, position, content in pieces:
@@ -93,9 +94,10 @@ def _gap(path: str, pieces: list[Piece], directory: Path) -> Gap | None:
                 return Gap(file=path, position=None, text=f"bytes {size} to {position} are lost, also in the journal")
             size = max(size, position + len(content))
             file.seek(position)
-            if file.read(len(content)) != content:
+            if (stored := file.read(len(content))) != content:
                 lacking.append(position)
-    if not lacking:
+                is_only_short = is_only_short and content.startswith(stored)
+    if not lacking or (is_only_short and is_locked(str(directory / LOCK_FILE))):
         return None
     remedy = shell_command("rk log replay", str(directory))
     text = f"lacks bytes that are safe in the write journal: start the node, or run {remedy}"

@@ -256,6 +256,14 @@ def test_a_complete_segment_is_sound_while_its_node_runs(killed, capsys):
     assert capsys.readouterr().out == f"{killed.segment}: sound, 3 batches, 3 records, {len(WHOLE)} bytes\n"
 
 
+@pytest.mark.parametrize(("left", "gaps"), [("short", 0), ("zeroed", 1)])
+def test_the_end_that_a_running_node_has_not_written_yet_is_no_gap(tmp_path, left, gaps):
+    running = Killed(tmp_path, LEFT[left])
+    with open(tmp_path / ".lock") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        assert len(journal_gaps.journal_gaps([str(running.segment)])) == gaps
+
+
 def test_a_truncation_by_a_running_node_is_no_gap(killed, monkeypatch):
     killed.segment.write_bytes(WHOLE)
     read = journal_gaps.read_journal
