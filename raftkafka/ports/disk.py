@@ -44,6 +44,11 @@ class File(Protocol):
         """Whether the file has lost its name. A sync of it then fails."""
         ...
 
+    @property
+    def keeps_reservations(self) -> bool:
+        """Whether a write into preallocated space succeeds on a full disk."""
+        ...
+
     def append(self, buffers: Sequence[Bytes]) -> None:
         """Write all buffers at the end, in one call where possible.
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import errno
 import os
 import resource
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final, Protocol
 
+from raftkafka.adapters.disk import reservations
 from raftkafka.adapters.disk.open_files import NO_DESCRIPTOR, REMEDY, OpenFiles
 from raftkafka.model.errors import (
     DiskFullError,
@@ -38,20 +38,6 @@ FILE_FLAGS: Final = os.O_RDWR | os.O_APPEND | os.O_NOFOLLOW | os.O_CLOEXEC
 NO_NOWAIT: Final = frozenset({errno.ENOTSUP, errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS})
 """How a system answers if it cannot read only from the page cache."""
 _KNOWS_NOWAIT: Final = hasattr(os, "RWF_NOWAIT")
-_FALLOC_FL_KEEP_SIZE: Final = 1
-
-
-def _bind_fallocate() -> Callable[[int, int, int, int], int] | None:
-    try:
-        function = ctypes.CDLL(None, use_errno=True).fallocate
-    except OSError, AttributeError:
-        return None
-    function.argtypes = (ctypes.c_int, ctypes.c_int, ctypes.c_int64, ctypes.c_int64)
-    function.restype = ctypes.c_int
-    return function
-
-
-_fallocate: Final = _bind_fallocate()
 
 
 @contextlib.contextmanager
@@ -104,6 +90,7 @@ class OsFile:
         "_disk",
         "_in_use",
         "_inode",
+        "_keeps_reservations",
         "_nowait_works",
         "_reserved",
         "_synced",
@@ -126,6 +113,7 @@ class OsFile:
         self.is_new = new
         """True until its directory entry is known to be durable."""
         self._nowait_works = _KNOWS_NOWAIT
+        self._keeps_reservations: bool | None = None
         self._in_use = 0
         self.is_closed = False
         self.truncated = bytearray(1)
@@ -141,6 +129,12 @@ class OsFile:
         fd = self.descriptor if self.descriptor >= 0 else self._opened()
         with failures("look up", self.path):
             return os.fstat(fd).st_nlink == 0
+
+    @property
+    def keeps_reservations(self) -> bool:
+        if self._keeps_reservations is None:
+            self._keeps_reservations = reservations.hold(self.descriptor if self.descriptor >= 0 else self._opened())
+        return self._keeps_reservations
 
     def rest(self) -> None:
         """Close the descriptor until the file is used again."""
@@ -256,13 +250,14 @@ class OsFile:
         self._cuts += 1
 
     def preallocate(self, size: int) -> bool:
-        if size > self._reserved and _fallocate is not None:
+        if size > (start := max(self._reserved, self.size)):
             fd = self.descriptor if self.descriptor >= 0 else self._opened()
-            start = max(self._reserved, self.size)
-            # After a failure (no space, not supported), the next call requests this range again.
-            if size <= start or _fallocate(fd, _FALLOC_FL_KEEP_SIZE, start, size - start) == 0:
-                self._reserved = size
-        return size <= self._reserved
+            if error := reservations.reserve(fd, start, size - start):
+                if error not in _FULL:
+                    self._keeps_reservations = False
+                return False  # the next call requests this range again
+            self._reserved = size
+        return True
 
     def close(self) -> None:
         if not self.is_closed:

@@ -21,7 +21,7 @@ _log = logging.getLogger("raftkafka.log")
 CACHE_MAX_BYTES: Final = 64 << 20
 """For all log directories of a node. A small journal, as under a memory limit, lowers it."""
 ROOM_SHARE: Final = 64
-"""The cache takes at most 1 / ROOM_SHARE of the disk's room, because a file system that copies on write reserves nothing."""
+"""The cache takes at most 1 / ROOM_SHARE of the disk's room, because other logs cannot use the space that it reserves."""
 SWEEP_EVERY_S: Final = 1.0
 TAILS_AT_ONCE: Final = 32
 STEP_S: Final = 0.005

@@ -280,6 +280,7 @@ class OpenLogDir:
         if isinstance(error, FileError):
             error = StorageError(str(error))  # a file that all logs need has failed, but no log is damaged
         self.failed = error
+        self.sweeper.stop()  # the journal has the acknowledged bytes
         partitions = list(self.partitions.values())
         # Every log refuses appends from now on, even if its replica goes offline a little later.
         for partition in partitions:

@@ -51,7 +51,7 @@ class Tail:
 
     def open(self, cache: WriteCache, file: File) -> None:
         """An append has gone to `file`, and the next ones may be cached. Call `restart` after this."""
-        if self._cache is None:
+        if self._cache is None and file.keeps_reservations:
             if not cache.tails:
                 cache.on_use()
             cache.tails[self] = None
@@ -138,7 +138,7 @@ class Tail:
 
 
 def _reserved_for(end: int) -> int:
-    """Round up, so that few reservations are needed and a small log takes at most twice its size."""
+    """Round up to a power of two, and for a large log to a whole step, so that few reservations are needed."""
     step = _BUFFER_MIN_BYTES
     while step < min(end, _RESERVE_STEP_BYTES):
         step *= 2

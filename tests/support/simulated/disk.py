@@ -180,7 +180,7 @@ class SimDisk:
         self.locks: dict[str, Incarnation] = {}
         self.capacity_bytes = 1 << 40
         self.keeps_reservations = True
-        """False for a file system that copies on write."""
+        """False for a file system that refuses writes into reserved space all the same."""
         self.sync_s = (0.0002, 0.003)
         self.cold_chance = 0.02
         self.sync_failures = 0
@@ -288,6 +288,7 @@ class SimFile:
 
     descriptor = -1
     is_removed = False
+    keeps_reservations = True
 
     def __init__(self, disk: ProcessDisk, path: str, inode: Inode, *, is_new: bool) -> None:
         self.disk = disk

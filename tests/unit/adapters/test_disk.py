@@ -7,13 +7,14 @@ import os
 import resource
 import stat
 import sys
+import tempfile
 import threading
 import warnings
 
 import pytest
 
 from raftkafka.adapters.disk import os_disk as module
-from raftkafka.adapters.disk import sync_threads
+from raftkafka.adapters.disk import reservations, sync_threads
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError, UnreadableError
@@ -65,6 +66,15 @@ def test_truncation_then_append(disk, root):
     file.append([b"X"])
     assert (file.size, file.read(0, 10)) == (3, b"abX")
     file.close()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux reserves space")
+def test_only_a_known_file_system_is_trusted_with_reservations():
+    with tempfile.TemporaryFile(dir="/dev/shm") as in_memory, open("/proc/self/stat") as other:
+        assert (reservations.hold(in_memory.fileno()), reservations.hold(other.fileno())) == (True, False)
+        assert reservations.reserve(in_memory.fileno(), 0, 1 << 20) == 0
+        assert (os.fstat(in_memory.fileno()).st_size, os.fstat(in_memory.fileno()).st_blocks) == (0, 2048)
+        assert reservations.reserve(other.fileno(), 0, 1) == errno.EBADF
 
 
 def test_preallocated_space_does_not_count(disk, root):

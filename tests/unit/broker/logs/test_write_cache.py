@@ -154,8 +154,9 @@ async def test_a_disk_that_fills_up_takes_the_cached_records_and_then_refuses_ap
     assert (in_file(node), a.offline, offsets_read(a, 0)) == (4, None, [0, 1, 2, 3])
 
 
-async def test_nothing_is_cached_without_reserved_space(monkeypatch):
-    monkeypatch.setattr(SimFile, "preallocate", lambda file, size: False)
+@pytest.mark.parametrize("refusal", [("preallocate", lambda file, size: False), ("keeps_reservations", False)])
+async def test_nothing_is_cached_without_reserved_space(monkeypatch, refusal):
+    monkeypatch.setattr(SimFile, *refusal)
     node = Node()
     node.append(*await node.begin("a") * 3)
     assert in_file(node) == 4
@@ -188,3 +189,10 @@ async def test_a_failed_write_takes_the_directory_offline_and_the_journal_keeps_
         await node.checkpointer.checkpoint()
     assert (a.offline is not None, len(node.failures), node.live_commits()) == (True, 1, commits)
     assert await node.ends_after_power_loss("a") == [4]
+
+
+async def test_nothing_is_written_to_a_failed_directory():
+    node, _ = await cached()
+    node.directory.fail(StorageError("input/output error"))
+    await settle(SWEEP_EVERY_S)
+    assert (in_file(node), await node.ends_after_power_loss("a")) == (2, [4])
