@@ -148,6 +148,8 @@ class _Run:
         world, blow = self.world, self.case.blow
         if blow == "bit_flip":
             leader.disk_suspect = True
+            for each in leader.partitions():
+                each.appender.segment.tail.write_out()
             path, inode = next(
                 (path, inode)
                 for path, inode in leader.disk.files()

@@ -12,6 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 from unittest.mock import patch
 
+from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.roles import Roles
@@ -40,6 +41,7 @@ from tests.simulation.history import (
     Restored,
     Seen,
 )
+from tests.support.simulated.disk import SimFile
 from tests.support.simulated.loop import OWNER
 
 if TYPE_CHECKING:
@@ -57,6 +59,37 @@ def replaced_on(hosts: Collection[str], kind: type, name: str, make: Callable[[A
         return (replacement if owner is not None and owner.host in hosts else original)(*given, **named)
 
     with patch.object(kind, name, either):
+        yield
+
+
+@contextlib.contextmanager
+def appends_on(hosts: Collection[str], note: Callable[[SimFile, bytes], None]) -> Iterator[None]:
+    """Pass each append of these hosts to `note` once, also if it stays in the write cache.
+
+    Compiled code fills the cache, but each such append requests a sync.
+    """
+    noted_until: dict[SimFile, int] = {}
+
+    def appending(original: Any) -> Any:
+        def append(file: SimFile, buffers: Any) -> None:
+            before = file.size
+            original(file, buffers)
+            note(file, b"".join(buffers)[noted_until.pop(file, before) - before :])
+
+        return append
+
+    def requesting(original: Any) -> Any:
+        def request(writer: JournalWriter, partition: Partition) -> None:
+            segment = partition.appender.segment
+            file, tail = segment.file, segment.tail
+            if file is not None and tail.start <= (start := noted_until.get(file, file.size)) < segment.size:
+                noted_until[file] = segment.size
+                note(file, bytes(tail.content[start - tail.start : segment.size - tail.start]))
+            original(writer, partition)
+
+        return request
+
+    with replaced_on(hosts, SimFile, "append", appending), replaced_on(hosts, JournalWriter, "request", requesting):
         yield
 
 

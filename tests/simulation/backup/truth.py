@@ -13,7 +13,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.record.iterate import Record
 from tests.simulation.backup.copies import records_of
-from tests.simulation.observers import Watermarks, replaced_on
+from tests.simulation.observers import Watermarks, appends_on, replaced_on
 from tests.simulation.tiers.lines import Batch, batches_in, within
 from tests.simulation.world import World
 from tests.support.simulated.disk import SimFile
@@ -69,28 +69,20 @@ class Truth:
     def observing(self) -> Iterator[None]:
         hosts = {node.host for node in self._world.nodes.values()}
 
-        def appending(original: Any) -> Any:
-            def append(file: SimFile, buffers: Any, *others: Any, **named: Any) -> Any:
-                result = original(file, buffers, *others, **named)
-                self._appended(file, buffers)
-                return result
-
-            return append
-
         def leading(original: Any) -> Any:
             return lambda it, *given, **named: (original(it, *given, **named), self._begin(it))[0]
 
         with (
-            replaced_on(hosts, SimFile, "append", appending),
+            appends_on(hosts, self._appended),
             replaced_on(hosts, Watermarks, "moved", lambda it: lambda own: (self._advance(own), it(own))[1]),
             replaced_on(hosts, Partition, "lead", leading),
         ):
             yield
 
-    def _appended(self, file: SimFile, buffers: Any) -> None:
+    def _appended(self, file: SimFile, written: bytes) -> None:
         if file.path.endswith(".log") and (name := file.path.split("/")[2]).rpartition("-")[0] in self._topics:
             own = self._written[file.process.host, name]
-            for batch in batches_in(b"".join(buffers)):
+            for batch in batches_in(written):
                 while own and own[-1].end > batch.start:
                     own.pop()
                 own.append(batch)

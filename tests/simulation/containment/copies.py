@@ -11,6 +11,7 @@ from functools import partial
 from tests.simulation.durable import durable_segments
 from tests.simulation.upkeep.disks import contains
 from tests.simulation.world import World
+from tests.support.simulated.disk import Inode
 
 
 class Copies:
@@ -32,7 +33,7 @@ class Copies:
         topic, number = records[0].partition
         # A log that was set aside counts. The synced bytes behind a truncation that is not synced yet do not.
         left = [
-            content[: len(node.disk.inode(name).content)]
+            _until_cut(content, node.disk.inode(name))
             for node in self._world.nodes.values()
             for name, content in durable_segments(node.disk).items()
             if f"/{topic}-{number}" in name
@@ -42,3 +43,9 @@ class Copies:
                 f"C2: {host} deletes the last copy of {len(lost)} records from offset {min(lost)} on, "
                 f"in {path} at {self._world.loop.now:.3f}"
             )
+
+
+def _until_cut(durable: bytes | bytearray, inode: Inode) -> bytes | bytearray:
+    """Without a truncation, the journal may continue the file with bytes that are in the write cache."""
+    is_cut = any(isinstance(each, int) for each in inode.pending)
+    return durable[: len(inode.content)] if is_cut else durable

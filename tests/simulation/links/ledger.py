@@ -21,7 +21,7 @@ from raftkafka.record.iterate import decode_pairs
 from raftkafka.record.markers import read_marker
 from tests.simulation.links.history import Batch, Line, Place
 from tests.simulation.links.sites import FRAIL, Sites
-from tests.simulation.observers import Watermarks
+from tests.simulation.observers import Watermarks, appends_on
 from tests.support.simulated.disk import SimFile
 from tests.support.simulated.loop import OWNER
 
@@ -40,14 +40,14 @@ class Ledger:
 
     @contextlib.contextmanager
     def copying(self) -> Iterator[None]:
-        append, moved, lead = SimFile.append, Watermarks.moved, Partition.lead
+        moved, lead = Watermarks.moved, Partition.lead
+        hosts = self._target_hosts | {node.host for node in self._sites.source.nodes.values()}
 
-        def appending(file: SimFile, buffers: Any) -> None:
-            append(file, buffers)
+        def appended(file: SimFile, written: bytes) -> None:
             if file.path.endswith(".log") and file.path.startswith("/data/"):
                 topic, _, index = file.path.split("/")[2].rpartition("-")
                 if topic != TRANSACTIONS_TOPIC:
-                    self._note_write(file.process.host, (topic, int(index)), b"".join(buffers))
+                    self._note_write(file.process.host, (topic, int(index)), written)
 
         def moving(partition: Partition) -> None:
             if partition.leader is not None:
@@ -59,7 +59,7 @@ class Ledger:
             self._commit(partition)
 
         with (
-            patch.object(SimFile, "append", appending),
+            appends_on(hosts, appended),
             patch.object(Watermarks, "moved", moving),
             patch.object(Partition, "lead", leading),
         ):

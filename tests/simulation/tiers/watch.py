@@ -22,7 +22,7 @@ from raftkafka.model.tiers import Head
 from raftkafka.services.tiering import segment_upload as upload
 from raftkafka.services.tiering import upload_scheduler as leader_work
 from raftkafka.storage.tier import formats, names
-from tests.simulation.observers import Watermarks, replaced_on
+from tests.simulation.observers import Watermarks, appends_on, replaced_on
 from tests.simulation.tiers.lines import Batch, Line, batches_in, within
 from tests.simulation.tiers.store import Bucket
 from tests.support.simulated.disk import SimFile
@@ -97,7 +97,7 @@ class Watch:
 
         entries: dict[int, bytes] = {}
         with (
-            replaced_on(hosts, SimFile, "append", then(self._appended)),
+            appends_on(hosts, self._appended),
             replaced_on(hosts, Watermarks, "moved", first(self._advance)),
             replaced_on(hosts, Partition, "lead", then(lambda partition, _: self._advance(partition))),
             replaced_on(hosts, MetadataStore, "apply", first(lambda _, at, entry: entries.setdefault(at, entry))),
@@ -107,10 +107,10 @@ class Watch:
 
     # Logs
 
-    def _appended(self, file: SimFile, buffers: Any) -> None:
+    def _appended(self, file: SimFile, written: bytes) -> None:
         if file.path.endswith(".log") and (name := file.path.split("/")[2]).rpartition("-")[0] in self.topics:
             log = self._logs[file.process.host, name]
-            for batch in batches_in(b"".join(buffers)):
+            for batch in batches_in(written):
                 while log and log[-1].end > batch.start:
                     log.pop()
                 log.append(batch)
