@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import re
 from base64 import b64encode
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from raftkafka.cli.commands.consume.formats import FORMS, Form, MarkedRecord, json_line
+from raftkafka.cli.commands.consume.formats import FORMS, Form, MarkedRecord, document, json_line
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.escaping import printable, without_controls
 from raftkafka.operations.terminal.json_text import json_text
@@ -70,7 +69,7 @@ def _shown(raw: bytes | None, found: Decoded | None) -> bytes:
 
 
 def _document(partition: TopicPartition, record: Record, found: DecodedRecord) -> bytes:
-    fields = json.loads(json_line(partition, record))
+    fields = document(partition, record)
     pairs = zip(fields.pop("headers"), found.headers, strict=True)
     headers = ",".join([_object(raw, value=each) + "}" for raw, (_, each) in pairs])
     return f'{_object(fields, key=found.key, value=found.value)},"headers":[{headers}]}}\n'.encode()

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import json
 from base64 import b64encode
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Final
+from typing import Any, Final
 
 from raftkafka.cli.escapes import unescaped
 from raftkafka.client.types import TopicPartition
@@ -43,13 +44,19 @@ def offset_line(partition: TopicPartition, record: Record) -> bytes:
 
 def json_line(partition: TopicPartition, record: Record) -> bytes:
     """A JSON document with everything that the record holds. Encoding a dict would take over twice as long."""
-    offset, timestamp_ms, key, value, headers = record
-    listed = ",".join([f'{{"name":{json_string(name)},"value{_member(each)}}}' for name, each in headers])
+    listed = ",".join([f'{{"name":{json_string(name)},"value{_member(each)}}}' for name, each in record.headers])
     mark = f',"transaction":"{record.transaction}"' if isinstance(record, MarkedRecord) else ""
     return (
-        f'{{"topic":{json_string(partition.topic)},"partition":{partition.partition},"offset":{offset},'
-        f'"timestamp":{timestamp_ms},"key{_member(key)},"value{_member(value)},"headers":[{listed}]{mark}}}\n'
+        f'{{"topic":{json_string(partition.topic)},"partition":{partition.partition},"offset":{record.offset},'
+        f'"timestamp":{record.timestamp_ms},"key{_member(record.key)},"value{_member(record.value)},'
+        f'"headers":[{listed}]{mark}}}\n'
     ).encode()
+
+
+def document(partition: TopicPartition, record: Record) -> dict[str, Any]:
+    """The fields of `json_line`, for an output that adds to them."""
+    fields: dict[str, Any] = json.loads(json_line(partition, record))
+    return fields
 
 
 def _member(content: bytes | None) -> str:
