@@ -163,6 +163,7 @@ async def test_kafkas_dump_decodes_the_records_of_consumer_groups(new_cluster: C
         with closing(confluent_kafka.Consumer(options)) as consumer:
             consumer.subscribe(["^ord.*"])
             await asyncio.to_thread(wait_until, lambda: consumer.poll(0.1) or consumer.assignment())
+    await node.until_written(1, "__consumer_offsets")
     [segment] = node.partition_dir(1, "__consumer_offsets").glob("*.log")
     java = (*JVM, f"{TOOLS}.DumpLogSegments")
     dump, code = await asyncio.to_thread(output, *java, "--offsets-decoder", "--files", segment)
@@ -205,6 +206,7 @@ async def test_same_dump_of_a_segment(node: Cluster) -> None:
     await node.create_topic("orders")
     produced = ["--bootstrap-server", node.bootstrap, "--topic", "orders", "--property", "parse.key=true"]
     await rk_async(*produced, program=installed("kafka-console-producer.sh"), stdin="k\tone\nl\ttwo\n")
+    await node.until_written(1, "orders")
     [segment] = node.directory.rglob("orders-0/*.log")
     for option in ("--print-data-log", "--deep-iteration"):
         words = ["--files", str(segment), option]

@@ -1,8 +1,10 @@
-"""What the segments of a simulated disk would hold after a power loss that keeps only synced bytes."""
+"""What the segments of a simulated disk would hold after a replay of its journal."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import lru_cache
+from operator import attrgetter
 from typing import Any
 
 from raftkafka.model.ids import PartitionIndex, TopicIdPartition
@@ -13,28 +15,37 @@ from raftkafka.storage.segment.segment import file_name
 from tests.support.simulated.disk import Inode, SimDisk
 
 
-class _SyncedFiles:
+class _Files:
     """The part of `ports.disk.Disk` that reads a journal."""
 
-    def __init__(self, files: dict[str, Inode]) -> None:
+    def __init__(self, files: dict[str, Inode], kept: Callable[[Inode], bytearray]) -> None:
         self.exists, self.real_path = files.__contains__, str
-        self.read_file = lambda path: bytes(files[path].durable)
+        self.read_file = lambda path: bytes(kept(files[path]))
         self.file_size = lambda path: len(files[path].content)
 
 
 def durable_segments(disk: SimDisk, directory: str = "/data") -> dict[str, bytes | bytearray]:
     """The synced bytes of each segment by its path, continued by the synced commits of the journal."""
+    return _replayed(disk, directory, attrgetter("durable"))
+
+
+def segments_after_kill(disk: SimDisk, directory: str = "/data") -> dict[str, bytes | bytearray]:
+    """Likewise with the unsynced bytes. The journal has the acknowledged records of the write cache."""
+    return _replayed(disk, directory, attrgetter("content"))
+
+
+def _replayed(disk: SimDisk, directory: str, kept: Callable[[Inode], bytearray]) -> dict[str, bytes | bytearray]:
     files = dict(disk.files())
-    segments: dict[str, Any] = {path: inode.durable for path, inode in files.items() if path.endswith(".log")}
+    segments: dict[str, Any] = {path: kept(inode) for path, inode in files.items() if path.endswith(".log")}
     if f"{directory}/{JOURNAL_FILE}" not in files:
         return segments
     logs = {}
     for path, inode in files.items():
         log, _, name = path.rpartition("/")
-        if name == "partition.metadata" and (key := _key(log, bytes(inode.durable))) is not None:
+        if name == "partition.metadata" and (key := _key(log, bytes(kept(inode)))) is not None:
             logs[key] = log
-    synced: Any = _SyncedFiles(files)
-    left = read_journal(synced, directory, logs)
+    visible: Any = _Files(files, kept)
+    left = read_journal(visible, directory, logs)
     assert left is not None
     for key, pieces in left.pieces.items():
         for base_offset, position, content in pieces:

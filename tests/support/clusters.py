@@ -153,6 +153,16 @@ class Cluster:
     def partition_dir(self, node_id: int, topic: str, partition: int = 0) -> Path:
         return self.place(node_id).directory / f"{topic}-{partition}"
 
+    async def until_written(self, node_id: int, topic: str, partition: int = 0) -> None:
+        """Wait until the segments have what the node's write cache holds now."""
+        async with Admin(self.place(node_id).address) as admin:
+            directories = (await admin.describe_log_dirs([node_id], topics=[topic]))[node_id]
+        [size] = [log.size_bytes for each in directories for log in each.partitions if log.partition == partition]
+        folder = self.partition_dir(node_id, topic, partition)
+        await eventually(
+            lambda: sum(each.stat().st_size for each in folder.glob("*.log")) >= size, f"{folder} is whole"
+        )
+
     def pid(self, node_id: int) -> int:
         return self._node(node_id).pid
 

@@ -99,6 +99,7 @@ async def test_a_flipped_bit_in_one_of_three_replicas(cluster: Cluster) -> None:
     await cluster.wait_isr_full("t")
     [partition] = (await cluster.topic("t")).partitions
     leader = int(partition.leader_id)
+    await cluster.until_written(leader, "t")
     # Damage the current leader's file: the next reader must not get these bytes.
     [segment] = cluster.partition_dir(leader, "t").glob("*.log")
     flip_bit(segment, len(b"".join(value or b"" for _, value in load.acked[0])) // 2)

@@ -72,6 +72,7 @@ async def filled(node: Cluster, value_bytes: int, batches: int = BATCHES, partit
     name = f"topic{next(_NUMBERS)}"
     await node.create_topic(name, partitions=partitions)
     await fill(node, name, value_bytes, batches, partitions)
+    await node.until_written(1, name)
     return await node.topic(name)
 
 
@@ -186,6 +187,7 @@ async def test_a_follower_copies_only_the_batches_before_the_damage(cluster: Clu
         leaders[topic] = (await cluster.has_leaders(topic)).partitions[0].leader_id
         # With a sound replica left, the follower would get the rest from that one.
         for node_id in (1, 2):
+            await cluster.until_written(node_id, topic)
             sound[topic] = damage(segment_of(cluster, node_id, topic), cached=cached)
     cluster.start(3)
     for topic in CASES:

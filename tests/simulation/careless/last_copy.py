@@ -22,8 +22,8 @@ from raftkafka.storage.tier import names as tier_names
 from tests.simulation.backup.truth import Mark
 from tests.simulation.careless.routes import marks_in
 from tests.simulation.careless.site import TOPICS, Site, Written
+from tests.simulation.durable import segments_after_kill
 from tests.simulation.world import World
-from tests.support.simulated.disk import Directory, Inode
 
 RULE: Final = "last copy"
 RACE_S: Final = 0.1
@@ -148,13 +148,13 @@ class LastCopy:
     def _on_disks(self) -> set[Mark]:
         self._note_starts()
         found = set[Mark]()
-        for name, _, head in self._partitions():
-            for node in self._site.nodes:
-                directory = node.disk.find(f"/data/{name}")
+        for node in self._site.nodes:
+            segments = segments_after_kill(node.disk)
+            for name, _, head in self._partitions():
                 start = max(head.start, self._starts.get((node.host, name), 0))
-                for file, inode in directory.entries.items() if isinstance(directory, Directory) else ():
-                    if file.endswith(".log") and isinstance(inode, Inode):
-                        found.update([each for each in marks_in(bytes(inode.content)) if each[0] >= start])
+                for path, content in segments.items():
+                    if path.startswith(f"/data/{name}/"):
+                        found.update([each for each in marks_in(bytes(content)) if each[0] >= start])
         return found
 
     def _in_tier(self, present: set[str]) -> set[Mark]:

@@ -115,4 +115,5 @@ class Cluster:
     def damage(self, row: Row) -> None:
         """Flip a bit in the last record of the partition."""
         if (partition := self.partition(row)) and (segment := partition.appender.segment).file and segment.size:
+            segment.tail.close()
             self.served.disk.flip(segment.file.inode, segment.size - 3, 1)

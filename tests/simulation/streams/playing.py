@@ -101,6 +101,8 @@ async def _run(played: Play, scene: Scene, run: Run, checks: Checks) -> None:
     await scene.tick(10)
     served, nodes = scene.cluster.served, scene.cluster.world.nodes.values()
     probe = served.node.parts.probe
+    for partition in [each for node in nodes for each in node.partitions()]:
+        partition.appender.segment.tail.write_out()
     run.events = {each.name: list(each.events) for each in scene.clients}
     run.told = scene.told
     run.abandoned = sum([each.abandoned for each in scene.clients], Counter())
