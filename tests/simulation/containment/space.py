@@ -74,6 +74,8 @@ class Space:
         return needed
 
     def _on_write(self, path: str, count: int) -> None:
+        if not count:
+            return  # a reservation
         disk, now = self._disk, self._cluster.loop.now
         is_copy = path.endswith(".log") and disks.partition_of(path) in self._unfinished
         if disk.used_bytes + count <= disk.capacity_bytes:

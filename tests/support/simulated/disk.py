@@ -11,6 +11,7 @@ import asyncio
 import posixpath
 import zlib
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from random import Random
 
 from raftkafka.adapters.disk.waits import Waits
@@ -192,7 +193,7 @@ class SimDisk:
         self.on_last_step: Callable[[], None] = lambda: None
         self.now_ms: Callable[[], int] = lambda: 0
         self.on_write: Callable[[str, int], None] = lambda path, count: None
-        """Called before a write, also if it does not fit."""
+        """Called before a write, also if it does not fit, and with 0 bytes before a reservation. It may raise DiskFullError."""
         self.trace: Callable[[str, int, int], None] = lambda path, count, checksum: None
         """Called for each write that fits."""
         self.on_delete: Callable[[str, bytes], None] = lambda path, deleted: None
@@ -272,11 +273,18 @@ class SimDisk:
 
     def reserve(self, written: Bytes, path: str, *, is_reserved: bool = False) -> None:
         count = len(written)
-        self.on_write(path, count)
-        if self.used_bytes + count > self.capacity_bytes and not (is_reserved and self.keeps_reservations):
-            raise DiskFullError(f"cannot write to {path}: no space left on device")
+        try:
+            self.on_write(path, count)
+            self.check_space(count, path)
+        except DiskFullError:
+            if not (is_reserved and self.keeps_reservations):
+                raise
         self.used_bytes += count
         self.trace(path, count, zlib.crc32(written))
+
+    def check_space(self, count: int, path: str) -> None:
+        if self.used_bytes + count > self.capacity_bytes:
+            raise DiskFullError(f"cannot write to {path}: no space left on device")
 
     def release(self, deleted: bytearray, path: str) -> None:
         self.used_bytes -= len(deleted)
@@ -353,8 +361,11 @@ class SimFile:
 
     def preallocate(self, size: int) -> bool:
         """Only segments get a reservation, so that a full disk reaches Raft at once. It takes no space from other files."""
-        if self._path.endswith(".log") and size - self.size <= self.disk.free_bytes(self._path):
-            self.inode.reserved = max(self.inode.reserved, size)
+        if self._path.endswith(".log") and size > self.inode.reserved:
+            with suppress(DiskFullError):
+                self.disk.host.on_write(self._path, 0)
+                self.disk.host.check_space(size - self.size, self._path)
+                self.inode.reserved = size
         return size <= self.inode.reserved
 
     def close(self) -> None:

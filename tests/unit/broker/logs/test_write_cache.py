@@ -117,7 +117,7 @@ async def test_a_truncation_removes_cached_records():
 async def test_a_busy_log_is_written_in_large_pieces():
     node, a = await cached(journal_bytes=ROOMY_JOURNAL)
     sizes = []
-    node.disk.host.on_write = lambda path, count: path.endswith(".log") and sizes.append(count)
+    node.disk.host.on_write = lambda path, count: count and path.endswith(".log") and sizes.append(count)
     for _ in range(300):
         await node.produce(a, value=bytes(1_000))
     assert [PIECE_BYTES - 1_200 < each <= PIECE_BYTES for each in sizes] == [True, True]
