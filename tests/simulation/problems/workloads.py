@@ -142,6 +142,7 @@ async def _diverge(stage: Stage) -> None:
         stage.world.pause(2)
         for _ in range(3):
             await producer.send_and_wait("forked", bytes(20_000))
+    await asyncio.sleep(0.5)  # a start can undo what was not synced
     stage.world.kill(1)
     stage.world.resume(2)
     await asyncio.sleep(10)
