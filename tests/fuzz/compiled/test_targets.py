@@ -39,6 +39,7 @@ PARSE_NOTHING = {
     "storage.replica.waiters",
     "storage.journal.entries",
     "storage.read.planned_read",
+    "storage.segment.write_cache",
 }
 """The compiled modules that parse no bytes from a client or a disk. The driver reads only a frame's size and key, which
 the streams of the simulator cut at every byte.
