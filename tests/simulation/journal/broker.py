@@ -252,7 +252,8 @@ class Broker:
         partition.log.cleanup.advance_log_start(Offset(partition.high_watermark - self.random.randrange(3)))
         start = partition.log.log_start_offset
         await self.logs.save_log_starts([partition])
-        if self.open_logs.get(at) is partition:
+        # DeleteRecords fails if the replica has gone offline meanwhile.
+        if self.open_logs.get(at) is partition and partition.offline is None:
             promised.saved_start = max(promised.saved_start, start)
             self.lives.actions["DeleteRecords"] += 1
 
