@@ -305,6 +305,16 @@ class Log:
             doubt=before.doubt,
         )
 
+    def has_moved_since(self, saved: LogState) -> bool:
+        """Whether an offset differs from `saved`, or a file of the log waits for a save. It costs far less than `describe`."""
+        state = self.appender
+        return (
+            state.high_watermark != saved.high_watermark
+            or state.flushed_offset != saved.recovery_point
+            or state.log_start_offset != saved.start
+            or self.saved.awaits_save
+        )
+
     def _describe_segments(self) -> tuple[SegmentState, ...]:
         """The active segment gets its index files only when the log is closed."""
         described = []

@@ -26,7 +26,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, StorageError
 from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, PartitionIndex, TopicId, TopicIdPartition
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.ports.probe import LogDirectoryStatistics
 from raftkafka.storage.directory.log_directory import LogDirectory
 from raftkafka.storage.directory.state import ExpectedJournal, LogName, LogState
@@ -166,8 +166,7 @@ class OpenLogDir:
                 await file.sync()
 
     async def save(self, partitions: Iterable[Partition] | None = None, *, with_segments: bool = False) -> None:
-        """Bring the state of these logs, or of all, up to date. This happens every few seconds, so it also detects that
-        an idle directory has disappeared.
+        """Bring the state of these logs, or of all, up to date. It also detects that the directory has disappeared.
 
         Raises:
             StorageError: the write failed; unless the disk is full, the directory is offline.
@@ -180,6 +179,18 @@ class OpenLogDir:
                 waiting = await in_slices(self._describe, chosen, with_segments)
                 await self.directory.state.save(in_slices)
                 await in_slices(self._tell_saved, waiting)
+
+    async def save_moved(self) -> None:
+        """As `save`, for the logs whose offsets have moved. It runs every few seconds, and most logs are idle."""
+        await self.save(await in_slices(self._moved))
+
+    def _moved(self) -> list[Partition]:
+        logs, moved = self.directory.state.logs, []
+        for each in sliced_sparsely(list(self.partitions.values())):
+            saved = logs.get(each.name)
+            if saved is not None and each.log.has_moved_since(saved):
+                moved.append(each)
+        return moved
 
     def _describe(self, partitions: list[Partition], with_segments: bool) -> list[tuple[Partition, LogState]]:
         """Return the logs that wait for this save, each with what is saved of it."""

@@ -262,7 +262,7 @@ class LogDirs:
 
     async def checkpoint_watermarks(self) -> None:
         await self._table.in_each(self._begin_state_file)
-        await self._table.in_each(OpenLogDir.save)
+        await self._table.in_each(OpenLogDir.save_moved)
 
     async def checkpoint_recovery_points(self) -> None:
         """Sync dirty logs, then record the offsets at which crash recovery can start."""
@@ -272,7 +272,7 @@ class LogDirs:
         await self._table.in_each(lambda opened: opened.save(with_segments=True))
 
     async def checkpoint_log_starts(self) -> None:
-        await self._table.in_each(OpenLogDir.save)
+        await self._table.in_each(OpenLogDir.save_moved)
 
     async def save_log_starts(self, partitions: Iterable[Partition]) -> None:
         """Make the log starts of these partitions durable (DeleteRecords), then remove the segments that are entirely

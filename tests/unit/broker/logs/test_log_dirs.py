@@ -718,3 +718,40 @@ async def test_a_log_of_many_segments_is_opened_and_shortened_in_slices(world, m
         seen.add(again.log.segment_count)
         await asyncio.sleep(0)
     assert seen == {13, 11, 9, 7, 5, 3, 1}
+
+
+async def test_the_checkpoint_of_watermarks_describes_only_the_logs_that_have_moved(world, orders, monkeypatch):
+    idle = await world.leading("idle", 1)
+    await world.send(idle)
+    await world.logs.checkpoint_watermarks()
+    await world.send(orders)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(idle.log, "describe", lambda *_, **__: pytest.fail("an idle log was described"))
+        await world.logs.checkpoint_watermarks()
+
+    state = world.logs._dirs[0].directory.state
+    assert [state.logs[each.name].high_watermark for each in (orders, idle)] == [1, 1]
+
+
+@pytest.mark.parametrize("offset", ["high_watermark", "recovery_point", "start"])
+async def test_a_log_has_moved_if_any_of_its_offsets_differs_from_the_saved_one(world, orders, offset):
+    await world.send(orders)
+    await world.logs.checkpoint_watermarks()
+    saved = world.logs._dirs[0].directory.state.logs[orders.name]
+
+    assert not orders.log.has_moved_since(saved)
+    assert orders.log.has_moved_since(saved._replace(**{offset: getattr(saved, offset) + 1}))
+
+
+async def test_a_file_that_waits_for_a_save_is_removed_although_no_offset_has_moved(world, orders):
+    await world.logs.checkpoint_watermarks()
+    mark = world.path / "orders-0" / "00000000000000000000.start"
+    mark.touch()
+    crash(world)
+    await start(world)
+    await reopened(world, orders.topic_partition)
+
+    await world.logs.checkpoint_log_starts()
+
+    assert not mark.exists()
