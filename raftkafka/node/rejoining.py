@@ -36,7 +36,7 @@ FAULT_PATIENCE_S: Final = 300.0
 """Waiting does not repair a disk. This is long enough to halt a rollout until the alerts have fired."""
 PAUSE_MIN_S: Final = 0.02
 PAUSE_MAX_S: Final = 0.5
-ROWS_PER_S: Final = 50_000
+ROWS_PER_S: Final = 10_000
 """Long lists of partitions are checked less often: at most at this rate."""
 OWN_VOTE_S: Final = 60.0
 OTHER_VOTES_S: Final = 3.0

@@ -36,6 +36,8 @@ _log = logging.getLogger("raftkafka.isr")
 RETRY_S = 0.1
 HELD_LOOK_S = 0.1
 """How often the partitions that hold an ELR are checked for new records. An append does not report to the ISR's upkeep."""
+HELD_ROWS_PER_S = 50_000
+"""Thousands of them are checked less often: at most at this rate."""
 PARTITIONS_MAX = 1_000
 """Partitions in one AlterPartition request."""
 REFUSED_GRACE_S = 30.0
@@ -123,7 +125,7 @@ class IsrProposer:
 
     async def _watch_holding(self) -> None:
         while self._holding:
-            await runner.pause(HELD_LOOK_S)
+            await runner.pause(max(HELD_LOOK_S, len(self._holding) / HELD_ROWS_PER_S))
             await in_slices(self._review_holding)
 
     def _review_holding(self) -> None:

@@ -48,7 +48,7 @@ def _note_idle(row: SessionRow, partition: Partition, request: FetchTable) -> No
         return
     if follower.fetch_offset >= 0 and row.noted_epoch == partition.appender.leader_epoch:
         leader.on_same_fetch(request.replica_id, broker_epoch=request.replica_epoch, now=partition.now())
-        if len(leader.isr) < len(leader.replicas):
+        if request.replica_id not in leader.isr:
             partition.isr_may_change(partition)
     else:
         # The follower may have learned of its replica before this node did. Its fetch offset was then not recorded, and
@@ -128,5 +128,5 @@ def on_replica_fetch(
     )
     if moved:
         partition.watermark_moved()
-    if len(leader.isr) < len(leader.replicas):
+    if node_id not in leader.isr:
         partition.isr_may_change(partition)

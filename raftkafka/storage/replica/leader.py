@@ -292,7 +292,9 @@ class LeaderState:
         self._elr_kept_in, self.proposed_isr = self.partition_epoch, None
 
     def set_min_insync_replicas(self, count: int) -> bool:
-        """The topic's config has changed. True when the watermark moved."""
+        """Adopt the topic's config. True when the watermark moved."""
+        if count == self._min_insync_replicas:
+            return False
         self._min_insync_replicas = count
         self._choose_in_sync()
         return self._advance()

@@ -287,3 +287,13 @@ async def test_a_proposal_that_is_always_refused_is_a_problem(world, shared, pro
     assert "INELIGIBLE_REPLICA" in problem.causes[0]
     await fetch_for(1, world.epoch(3))
     assert node_problems().current() == []
+
+
+async def test_only_the_fetch_of_a_replica_outside_the_isr_asks_for_a_review_of_the_isr(world, shared):
+    reviewed = []
+    shared.isr_may_change = reviewed.append
+
+    caught_up(world, shared, 2)
+    assert reviewed == []
+    caught_up(world, shared, 3)
+    assert reviewed == [shared]
