@@ -14,7 +14,7 @@ lose.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import field
 from types import MappingProxyType
 from typing import Final, NamedTuple
@@ -45,6 +45,7 @@ from raftkafka.model.ids import (
     TopicIdPartition,
 )
 from raftkafka.model.rights import AclBinding, CredentialKey, ScramCredential
+from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.model.tiers import NO_CLAIM, NO_HEAD, Claim, Head
 
 ALL_BROKERS: Final = NO_NODE
@@ -354,6 +355,14 @@ class Image(_Derived):
         """Every partition of every topic: a scan, O(partitions)."""
         for topic_id, topic in self.topics.items():
             for partition in topic.partitions:
+                yield TopicIdPartition(topic_id, partition.index), partition
+
+    def partitions_where(
+        self, condition: Callable[[PartitionState], object]
+    ) -> Iterator[tuple[TopicIdPartition, PartitionState]]:
+        """A scan for a rare condition, which makes no key for the other partitions. May pause."""
+        for topic_id, topic in sliced(self.topics.items()):
+            for partition in filter(condition, sliced_sparsely(topic.partitions)):
                 yield TopicIdPartition(topic_id, partition.index), partition
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable
+from operator import attrgetter
 from typing import Final
 
 from raftkafka.broker.controller.disk_watch import DiskWatch, pace
@@ -142,4 +143,4 @@ class MoveGuard:
 
 
 def _targets(image: Image) -> _Targets:
-    return {key: reassignment.target(each) for key, each in sliced(image.partitions()) if each.adding}
+    return {key: reassignment.target(each) for key, each in image.partitions_where(attrgetter("adding"))}

@@ -155,11 +155,13 @@ class Successors(Service):
 
     def _stranded(self, image: Image) -> _Stranded:
         def is_stranded(state: PartitionState) -> bool:
+            if len(state.replicas) == 1:
+                return False
             if state.leader == NO_NODE:
                 return may_recover(state, state.last_known_leader)
             return state.leader in self._with_damage and len(state.isr) == 1 and not state.elr
 
-        return [(key, each) for key, each in sliced(image.partitions()) if len(each.replicas) > 1 and is_stranded(each)]
+        return list(image.partitions_where(is_stranded))
 
 
 def _chosen(

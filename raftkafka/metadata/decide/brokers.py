@@ -7,6 +7,7 @@ the consequences of a broker joining or leaving. Sources: KIP-631, KIP-841, KIP-
 from __future__ import annotations
 
 from collections.abc import Iterator
+from operator import attrgetter
 from typing import Final
 
 from raftkafka.metadata.commands import (
@@ -127,7 +128,7 @@ def _recoveries(image: Image, request: BrokerRegistration) -> Iterator[RecoverRe
 def _recoverable(image: Image, node_id: NodeId) -> Iterator[tuple[TopicIdPartition, PartitionState]]:
     """A scan, O(partitions)."""
     if image.feature_level >= level_of(RecoverReplica):
-        for key, partition in sliced(image.partitions()):
+        for key, partition in image.partitions_where(attrgetter("emptied")):
             if may_recover(partition, node_id):
                 yield key, partition
 
