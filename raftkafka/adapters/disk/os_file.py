@@ -40,12 +40,21 @@ NO_NOWAIT: Final = frozenset({errno.ENOTSUP, errno.EOPNOTSUPP, errno.EINVAL, err
 _KNOWS_NOWAIT: Final = hasattr(os, "RWF_NOWAIT")
 
 
-@contextlib.contextmanager
-def failures(action: str, path: str) -> Iterator[None]:
-    try:
-        yield
-    except OSError as error:
-        raise _failure(action, path, error) from error
+class failures:  # noqa: N801 - named like `contextlib.suppress`
+    """Turns an OSError of its block into a StorageError. A generator would cost as much as the system call."""
+
+    __slots__ = ("_action", "_path")
+
+    def __init__(self, action: str, path: str) -> None:
+        self._action = action
+        self._path = path
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        if isinstance(error, OSError):
+            raise _failure(self._action, self._path, error) from error
 
 
 def _failure(action: str, path: str, error: OSError) -> StorageError:
