@@ -3,19 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, Final, cast
+from typing import cast
 
 from raftkafka.broker.partitions.disk_space import DiskSpace, Health
 from raftkafka.broker.partitions.fitness import should_step_back
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.targets import ByTopic
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
-from raftkafka.model.slices import sliced_sparsely
-from raftkafka.storage.append.appender import Appender
-
-Targets = dict[int, tuple[Appender, Partition]]
-"""The partitions of one topic by their index, each with its append state."""
-NO_TARGETS: Final[Targets] = {}
 
 
 class ReplicaTable:
@@ -26,8 +21,8 @@ class ReplicaTable:
         self._partitions: dict[tuple[TopicId, PartitionIndex], Partition] = {}
         self.find: Callable[[tuple[TopicId, PartitionIndex]], Partition | None] = self._partitions.get
         """As `get`, without the cost of a Python call."""
-        self.targets: dict[bytes, Targets] = {}
-        """By topic id. Read-only."""
+        self.targets: ByTopic = {}
+        """Read-only."""
         self._spaces: set[DiskSpace] = set()
         self._health: Mapping[str, Health] = {}
         self._offline: dict[TopicIdPartition, None] = {}
@@ -65,14 +60,6 @@ class ReplicaTable:
 
     def get(self, key: TopicIdPartition) -> Partition | None:
         return self._partitions.get(key)
-
-    def leads_all(self, rows: tuple[Any, ...]) -> bool:
-        """Whether this node leads the partition of each row of a request. May pause."""
-        for row in sliced_sparsely(rows):
-            target = self.targets.get(row.topic_id, NO_TARGETS).get(row.partition)
-            if target is None or target[0].leader is None:
-                return False
-        return True
 
     def require(self, topic_id: TopicId, index: PartitionIndex) -> Partition:
         """The partition, if this node has a replica of it.

@@ -14,11 +14,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable, Coroutine
+from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker.membership.catch_up import CatchUp
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.partitions.targets import leads_all
 from raftkafka.broker.replication.reconciler import Reconciler
 from raftkafka.coordinators.common.internal_topic import InternalTopic
 from raftkafka.metadata.image import Image
@@ -91,7 +93,7 @@ class Readiness:
     ) -> None:
         self._node_id = node_id
         self._store = store
-        self._leads_all = replicas.leads_all
+        self._leads_all = partial(leads_all, replicas.targets)
         self._reconciler = reconciler
         self._catch_up = catch_up
         self._has_lease = has_lease
