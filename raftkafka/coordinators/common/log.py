@@ -89,8 +89,8 @@ class CoordinatorLog[R]:
     @property
     def is_led(self) -> bool:
         """True while the leadership in which the state was loaded lasts and this broker holds its lease."""
-        partition = self.partition
-        return partition.leader is not None and partition.leader_epoch == self.epoch and self._has_lease()
+        state = self.partition.appender
+        return state.leader is not None and state.leader_epoch == self.epoch and self._has_lease()
 
     @property
     def batch_max_bytes(self) -> int:

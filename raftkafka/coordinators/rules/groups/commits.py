@@ -9,6 +9,7 @@ from typing import Final
 from raftkafka.coordinators.rules.groups.consumer.commits import IsOutdated
 from raftkafka.coordinators.rules.groups.records import CommittedOffset, OffsetRecord, expiry_of
 from raftkafka.model.commit_table import CommitRow, CommitTable, CommitTopic, Stage
+from raftkafka.model.constructors import constructor_of
 from raftkafka.model.encoding.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, TimestampMs
@@ -18,6 +19,8 @@ _NONE: Final = ErrorCode.NONE
 _ADMITTED: Final = Stage.ADMITTED
 _FOUND: Final = Stage.FOUND
 _PASSED: Final = Stage.ACCEPTED, _NONE
+_new_offset: Final = constructor_of(CommittedOffset)
+_new_record: Final = constructor_of(OffsetRecord)
 
 
 def check_rows(
@@ -38,7 +41,7 @@ def check_rows(
             has_rows, has_found = True, has_found or row.stage is not _ADMITTED
             if row.error_code is not _NONE:
                 continue
-            value = CommittedOffset(
+            value = _new_offset(
                 offset=row.committed_offset,
                 leader_epoch=row.committed_leader_epoch,
                 metadata=row.committed_metadata or "",
@@ -47,9 +50,7 @@ def check_rows(
                 topic_id=topic.found_id,
                 known_partitions=topic.known_partitions,
             )
-            records.append(
-                OffsetRecord(group_id=table.group_id, topic=topic.name, partition=row.partition, value=value)
-            )
+            records.append(_new_record(group_id=table.group_id, topic=topic.name, partition=row.partition, value=value))
     table.records = records
     # A commit without rows is still a sign of life, but it opens no transaction.
     table.reaches_group = has_found or (not has_rows and table.transaction is None)

@@ -117,12 +117,16 @@ class Round:
 
     def _run(self) -> None:
         members, woken = self.members, self.woken
+        joined = len(members)
         try:
             while (members or woken) and self._turns.run_if_time_left(self._take_step):
                 pass
         finally:
-            self._is_scheduled = False
-            while members:
+            # A job costs more, but lets a new request pass a long queue. Those that one more turn can serve stay.
+            self._is_scheduled = 0 < len(members) <= joined - len(members)
+            if self._is_scheduled:
+                self._loop.call_soon(self._run)
+            while members and not self._is_scheduled:
                 members.popleft().leave_round()
             if woken:
                 self._turns.wake(self._job, self._go_on)
