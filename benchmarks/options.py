@@ -59,6 +59,10 @@ class Options(argparse.ArgumentParser):
         says = f"the longest warm-up of a JVM for each workload (default: {TIME_MAX_S:g})"
         self.add_argument("--warm-up", type=float, default=TIME_MAX_S, metavar="SECONDS", help=says)
 
+    def add_kafka_syncs(self) -> None:
+        says = "Apache Kafka also syncs each write before it acknowledges (log.flush.interval.messages=1)"
+        self.add_argument("--kafka-syncs", action="store_true", help=says)
+
     def add_only(self, parts: Collection[str], on_demand: Collection[str] = ()) -> None:
         """The parts in `on_demand` run only if they are named."""
         usual = [each for each in parts if each not in on_demand]

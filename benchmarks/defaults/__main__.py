@@ -25,6 +25,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             directory=Path(directory),
             seconds=given.seconds,
             warm_up_s=given.warm_up,
+            kafka_syncs=given.kafka_syncs,
             shapes=given.workloads,
         )
         figures = [
@@ -51,6 +52,7 @@ def _arguments(arguments: Sequence[str] | None) -> argparse.Namespace:
     parser.add_seconds(2, "a turn")
     parser.add_runs(3)
     parser.add_warm_up()
+    parser.add_kafka_syncs()
     return parser.read(arguments)
 
 

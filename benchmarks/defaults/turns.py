@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from pathlib import Path
 from statistics import median
 from typing import Final, NamedTuple
 
@@ -48,7 +47,7 @@ class Side(NamedTuple):
 def compared(plan: Plan, variant_name: str, nodes: int) -> Iterator[Figure]:
     """The ratios of raftkafka to Apache Kafka for the workloads in `plan.shapes`."""
     variant = VARIANTS[variant_name]._replace(replicas=nodes)
-    with both_sides(variant, plan.directory) as sides:
+    with both_sides(variant, plan) as sides:
         for workload in plan.shapes:
             name = f"{variant_name}, {'1 node' if nodes == 1 else f'{nodes} nodes'}: {workload}"
             if workload == SERVICE:
@@ -58,11 +57,12 @@ def compared(plan: Plan, variant_name: str, nodes: int) -> Iterator[Figure]:
 
 
 @contextmanager
-def both_sides(variant: Variant, directory: Path) -> Iterator[list[Side]]:
+def both_sides(variant: Variant, plan: Plan) -> Iterator[list[Side]]:
     """raftkafka and then Apache Kafka, each with its default settings and a node for each of the variant's replicas."""
-    nodes = variant.replicas
+    nodes, directory = variant.replicas, plan.directory
+    settings = _kafkas_defaults(nodes) | ({"log.flush.interval.messages": "1"} if plan.kafka_syncs else {})
     with ExitStack() as stack:
-        kafka = stack.enter_context(apache_kafka(nodes, directory, _kafkas_defaults(nodes), logins=variant.logins))
+        kafka = stack.enter_context(apache_kafka(nodes, directory, settings, logins=variant.logins))
         ours = stack.enter_context(raftkafka(variant._replace(syncs=True), directory, {}))
         yield [
             Side(brokers, stack.enter_context(Control(brokers.ports, brokers.authority)))

@@ -25,6 +25,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             directory=Path(directory),
             seconds=given.seconds,
             warm_up_s=given.warm_up,
+            kafka_syncs=given.kafka_syncs,
             shapes=given.only,
         )
         figures = [table.shown(figure) for figure in compared(plan, given.client, given.nodes)]
@@ -41,6 +42,7 @@ def _arguments(arguments: Sequence[str] | None) -> argparse.Namespace:
     parser.add_seconds(4, "a run")
     parser.add_runs(3)
     parser.add_warm_up()
+    parser.add_kafka_syncs()
     given = parser.read(arguments)
     if given.seconds < SECONDS_MIN:
         parser.error(f"--seconds must be at least {SECONDS_MIN}")

@@ -23,7 +23,7 @@ _WARMING_FACTOR: Final = 4
 
 def compared(plan: Plan, client_name: str, nodes: int) -> Iterator[Figure]:
     """The ratios of raftkafka to Apache Kafka for the workloads in `plan.shapes`."""
-    with started(client_name, plan.directory) as client, both_sides(Variant(replicas=nodes), plan.directory) as sides:
+    with started(client_name, plan.directory) as client, both_sides(Variant(replicas=nodes), plan) as sides:
         for side in sides:
             create_topics(side)
         for name in plan.shapes:

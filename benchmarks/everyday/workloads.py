@@ -65,6 +65,7 @@ WORKLOADS: Final[dict[str, Workload]] = {
     "99-partitions": Following("wide", partitions=33, groups=2, records_per_s=500),
     "150-waiting": Following("narrow", partitions=4, groups=1, records_per_s=50, waiting=150),
     "commits": Repeating("commit", clients=8),
+    "commits-of-64": Repeating("commit", clients=64),
     "transactions": Repeating("transact", clients=24),
     "monitoring": Repeating("monitor", clients=1),
 }

@@ -15,7 +15,7 @@ class Plan:
 
     `seconds`, `variants` and `shapes` apply to the scenario `ceiling`. Without a choice, it runs all. `warm_up_s`
     applies to `ceiling`, `queues` and `link`. `benchmarks.defaults` and `benchmarks.everyday` read the same fields,
-    except `variants`.
+    except `variants`, and also `kafka_syncs`.
     """
 
     runs: int
@@ -26,6 +26,7 @@ class Plan:
     warm_up_s: float = TIME_MAX_S
     variants: Sequence[str] = ()
     shapes: Sequence[str] = ()
+    kafka_syncs: bool = False
 
     def number(self, full: int) -> int:
         """`full`, scaled; at least one."""
