@@ -97,6 +97,7 @@ class InternalTopic:
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         """Any broker may create the topic."""
+        self._recent, self._recent_image = {}, image  # so that no old image stays in memory
         if self.name in image.topic_ids:
             self._problems.solve(self._problem_key)
 

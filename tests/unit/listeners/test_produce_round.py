@@ -51,6 +51,22 @@ async def test_a_round_ends_with_the_turn_and_the_jobs_go_on():
         assert [len(each.rows()) for each in clients] == [64] * 8
 
 
+@pytest.mark.parametrize(("count", "in_jobs"), [(4, 0), (5, 3)])
+async def test_the_producers_that_one_more_turn_can_serve_stay_in_the_round(count, in_jobs):
+    ends = []
+    OF_LOOPS[asyncio.get_running_loop()] = Turns(now=lambda: sum(each.log_end_offset for each in ends) * TURN_S / 50)
+    async with running(1) as node:
+        clients = await producers(node, count)
+        ends.append(node.partitions[0].log)
+        for each in clients:
+            arrive(each, frame(plain(0)) * 32)
+        await asyncio.sleep(0)
+        assert [len(each.rows()) for each in clients] == [32, 32] + [0] * (count - 2)
+        assert sum(each.connection._job.function is not None for each in clients) == in_jobs
+        await clients[0].settle()
+        assert [len(each.rows()) for each in clients[2:]] == [32] * (count - 2)
+
+
 async def test_a_bug_closes_only_its_own_connection(caplog):
     async with running(1) as node:
         clients = await producers(node, 3)
