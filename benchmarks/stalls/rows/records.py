@@ -135,7 +135,7 @@ def _per_partition(variant: str, **row: Any) -> list[Row]:
         *ask(Fetch, _fetch_twice, variant, check=lambda s, got: all(values(got[-1:], "records")), **row),
         *ask(Fetch, lambda s: fetch(s, session_epoch=0), named("new session"), **row),
         *ask(Fetch, lambda s: fetch(s, -1, max_wait_ms=100), named("waits in vain"), **row),
-        *in_protocols(Fetch, _fetch_at_the_end, named("plain frame"), **(row | {"only": "kafka"})),
+        *in_protocols(Fetch, _fetch_at_the_end, named("at the end"), **(row | {"only": "kafka"})),
         *ask(ListOffsets, lambda s: list_offsets(s.partitions()), variant, **row),
         *ask(
             ListOffsets,

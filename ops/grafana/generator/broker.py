@@ -136,7 +136,7 @@ _REQUESTS: Final = Row(
             no_data="no Kafka clients",
         ),
         Panel(
-            title="Share of plain frames",
+            title="Share of requests that the driver serves",
             unit="percentunit",
             queries={
                 "{{api}}": 'rate(raftkafka_plain_frames_total{cluster="$cluster", instance="$node"}[$__rate_interval])'
@@ -144,7 +144,7 @@ _REQUESTS: Final = Row(
             },
             description="The other requests are sampled for traces, and cost several times as much.",
             runbook="event-loop-stalls",
-            no_data="no plain frames",
+            no_data="no such requests",
         ),
         Panel(
             title="Waiting requests",

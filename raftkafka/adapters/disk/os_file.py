@@ -142,7 +142,9 @@ class OsFile:
     @property
     def keeps_reservations(self) -> bool:
         if self._keeps_reservations is None:
-            self._keeps_reservations = reservations.hold(self.descriptor if self.descriptor >= 0 else self._opened())
+            self._keeps_reservations = reservations.are_kept(
+                self.descriptor if self.descriptor >= 0 else self._opened()
+            )
         return self._keeps_reservations
 
     def rest(self) -> None:

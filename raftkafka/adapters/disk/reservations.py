@@ -25,7 +25,7 @@ def reserve(descriptor: int, position: int, size: int) -> int:
     return ctypes.get_errno() if _libc.fallocate(descriptor, _FALLOC_FL_KEEP_SIZE, position, size) else 0
 
 
-def hold(descriptor: int) -> bool:
+def are_kept(descriptor: int) -> bool:
     """Whether the file's system is known to keep its reservations when the disk or a quota is full."""
     status = _StatFs()
     return _IS_SUPPORTED and _libc.fstatfs(descriptor, status) == 0 and status[0] in _RELIABLE

@@ -11,9 +11,9 @@ from collections.abc import Callable
 from itertools import islice
 from typing import Final
 
-from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import StorageError
 from raftkafka.ports.disk import Disk
+from raftkafka.storage.segment.segment import room_at
 from raftkafka.storage.segment.write_cache import WriteCache
 
 _log = logging.getLogger("raftkafka.log")
@@ -48,14 +48,8 @@ class CacheSweeper:
 
     def _schedule(self) -> None:
         if self._timer is None and not self._is_stopped:
-            self.cache.limit_bytes = min(self._max_bytes, self._room_bytes() // ROOM_SHARE)
+            self.cache.limit_bytes = min(self._max_bytes, room_at(self._disk, self._path) // ROOM_SHARE)
             self._timer = self._loop.call_later(SWEEP_EVERY_S, lambda: self._sweep(len(self.cache.tails)))
-
-    def _room_bytes(self) -> int:
-        try:
-            return DiskRoom(self._disk.total_bytes(self._path), self._disk.free_bytes(self._path), 0).room_bytes
-        except StorageError:
-            return 0  # the next append reports it
 
     def _sweep(self, count: int) -> None:
         """Close the `count` oldest tails."""

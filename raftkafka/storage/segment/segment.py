@@ -51,6 +51,14 @@ def base_offsets(names: Iterable[str], suffix: str = LOG_SUFFIX) -> list[int]:
     return sorted([each for each in numbers if each <= INT64_MAX])
 
 
+def room_at(disk: Disk, path: str) -> int:
+    """The bytes that may still be reserved on the file system of `path`."""
+    try:
+        return DiskRoom(disk.total_bytes(path), disk.free_bytes(path), 0).room_bytes
+    except StorageError:
+        return 0  # the next write reports it
+
+
 class Segment(SegmentEnd):
     """One file of a log. Positions and sizes are in bytes. The owning log may read the attributes."""
 
@@ -149,15 +157,9 @@ class Segment(SegmentEnd):
         file, end = self.opened(), self.size + count
         if end > self._reserved:
             self._reserved = end + min(end, ahead_max_bytes)
-            if (self._reserved - end) * PREALLOCATE_SHARE <= self._room_bytes():
+            if (self._reserved - end) * PREALLOCATE_SHARE <= room_at(self._disk, self.path):
                 file.preallocate(self._reserved)
         return self._reserved
-
-    def _room_bytes(self) -> int:
-        try:
-            return DiskRoom(self._disk.total_bytes(self.path), self._disk.free_bytes(self.path), 0).room_bytes
-        except StorageError:
-            return 0  # the write reports it
 
     def note_stored(self, batch: StoredBatch, position: int) -> None:
         self.note(position, batch.size, batch.last_offset, batch.max_timestamp)

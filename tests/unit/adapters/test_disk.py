@@ -71,7 +71,7 @@ def test_truncation_then_append(disk, root):
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux reserves space")
 def test_only_a_known_file_system_is_trusted_with_reservations():
     with tempfile.TemporaryFile(dir="/dev/shm") as in_memory, open("/proc/self/stat") as other:
-        assert (reservations.hold(in_memory.fileno()), reservations.hold(other.fileno())) == (True, False)
+        assert (reservations.are_kept(in_memory.fileno()), reservations.are_kept(other.fileno())) == (True, False)
         assert reservations.reserve(in_memory.fileno(), 0, 1 << 20) == 0
         assert (os.fstat(in_memory.fileno()).st_size, os.fstat(in_memory.fileno()).st_blocks) == (0, 2048)
         assert reservations.reserve(other.fileno(), 0, 1) == errno.EBADF
