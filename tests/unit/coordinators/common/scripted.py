@@ -45,6 +45,7 @@ class ScriptedPartition:
 
     def __init__(self):
         self.leader, self.leader_epoch, self.high_watermark = True, 3, 0
+        self.appender = self
         self.config = SimpleNamespace(message_max_bytes=1 << 20, segment_bytes=1 << 30)
         self.log = SimpleNamespace(config=self.config, log_end_offset=0)
         self.waiting_commits = CommitQueue()
