@@ -181,6 +181,17 @@ def test_the_descriptors_that_journals_take_leave_a_reserve_and_half_of_the_rest
     assert [journaled_logs_max(disk, directories) + SYNCS_AT_ONCE for directories in (1, 5)] == [500, 100]
 
 
+async def test_a_node_says_once_that_it_lacks_descriptors_for_its_busy_logs(caplog):
+    node = Node()
+    node.disk.files_max = 138  # enough for one log
+    a, b = await node.begin("a", "b")
+    await node.produce(a)
+    assert not caplog.messages
+    for _ in range(2):
+        await node.produce(a, b)
+    assert ["ulimit -n" in each for each in caplog.messages] == [True]
+
+
 async def test_if_a_commit_finds_no_space_its_logs_are_synced_by_themselves():
     node = Node()
     both = await node.begin("a", "b")
