@@ -24,7 +24,7 @@ BENCHMARKS: Final = {
     "jobs": Benchmark("jobs.__main__", "slow jobs in a share group beside RabbitMQ"),
     "tasks": Benchmark("tasks.__main__", "empty tasks beside Celery and Dramatiq, and a large backlog"),
     "beside": Benchmark("beside.__main__", "this checkout beside another installation"),
-    "client_cost": Benchmark("client_cost", "the Python client's processor time beside confluent-kafka's"),
+    "interfaces": Benchmark("interfaces.__main__", "the processor time of each interface beside that of its peer"),
     "stalls": Benchmark("stalls.__main__", "how long each API and background job holds the event loop"),
     "schemas": Benchmark("schemas", "the schema registry's requests at two sizes"),
     "soak": Benchmark("soak.__main__", "memory and descriptors under churn, and with idle connections"),

@@ -14,7 +14,8 @@ from benchmarks.warming import TIME_MAX_S
 
 
 class _Named(Protocol):
-    name: str
+    @property
+    def name(self) -> str: ...
 
 
 def positive_int(text: str) -> int:

@@ -22,7 +22,7 @@ def shown(figure: Figure) -> Figure:
 def comparisons(figures: Sequence[Figure]) -> str:
     """A table for each peer that has figures. A pair of cores is raftkafka's run and then the peer's."""
     return "".join(
-        _table(
+        markdown(
             ("workload", "unit", "raftkafka", name, *_LAST_COLUMNS),
             [_row(figure) for figure in figures if peer in figure.remarks],
         )
@@ -39,13 +39,13 @@ def capacities(figures: Sequence[Figure]) -> str:
     }
     workloads, variants = (list(dict.fromkeys(key[at] for key in cells)) for at in (0, 1))
     rows = [
-        (row, *(_number(cells[row, column]) if (row, column) in cells else "" for column in variants))
+        (row, *(number(cells[row, column]) if (row, column) in cells else "" for column in variants))
         for row in sorted(workloads, key=lambda name: name.startswith("fetch"))
     ]
-    return _table(("workload", *variants), rows)
+    return markdown(("workload", *variants), rows)
 
 
-def _table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+def markdown(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     """Columns that are empty in all rows are left out."""
     used = [at for at in range(len(columns)) if any(row[at] for row in rows)]
     lines = [f"| {' | '.join(row[at] for at in used)} |\n" for row in (columns, *rows)]
@@ -59,8 +59,8 @@ def _row(figure: Figure) -> tuple[str, ...]:
     return (
         figure.name + ("" if remarks.get("settled", True) else " (NOT SETTLED)"),
         str(remarks["measured_in"]),
-        _number(remarks["ours"]),
-        _number(next(remarks[peer] for peer in PEERS if peer in remarks)),
+        number(remarks["ours"]),
+        number(next(remarks[peer] for peer in PEERS if peer in remarks)),
         f"{figure.median:.2f}{spread}",
         target,
         _pair(remarks.get("broker_cores")),
@@ -69,7 +69,7 @@ def _row(figure: Figure) -> tuple[str, ...]:
     )
 
 
-def _number(value: object) -> str:
+def number(value: object) -> str:
     """Three significant digits, without an exponent."""
     return f"{float(f'{value:.3g}'):,.10g}"
 

@@ -1,4 +1,4 @@
-"""Starts the server, changes its conditions, and downloads from it without a broker."""
+"""Starts the server, changes its conditions, and transfers objects without a broker."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import sys
 import tempfile
 import time
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from http.client import HTTPConnection
 from pathlib import Path
@@ -78,15 +78,7 @@ def download(store: Store, names: Sequence[str], at_once: int, into: Sequence[Pa
 
     Returns the bytes, the seconds and the processor seconds.
     """
-    client = S3Store(
-        BUCKET,
-        endpoint=f"http://127.0.0.1:{store.port}",
-        region=REGION,
-        access_key_id=ACCESS_KEY,
-        secret_access_key=SECRET_KEY,
-        client_options={"allow_http": True},
-    )
-    left = iter(names)
+    client = _client(store)
 
     async def fetch(name: str) -> int:
         content = memoryview(await (await obstore.get_async(client, name)).bytes_async())
@@ -94,8 +86,37 @@ def download(store: Store, names: Sequence[str], at_once: int, into: Sequence[Pa
             await asyncio.to_thread(_save, directory / Path(name).name, content)
         return len(content)
 
+    return _transfer(fetch, names, at_once)
+
+
+def upload(store: Store, names: Sequence[str], at_once: int) -> tuple[int, float, float]:
+    """Read the files of these objects, and put each under another name with obstore. Returns the same as `download`."""
+    client = _client(store)
+
+    async def put(name: str) -> int:
+        content = await asyncio.to_thread((store.bucket / name).read_bytes)
+        await obstore.put_async(client, f"uploaded/{Path(name).name}", content, use_multipart=False)
+        return len(content)
+
+    return _transfer(put, names, at_once)
+
+
+def _client(store: Store) -> S3Store:
+    return S3Store(
+        BUCKET,
+        endpoint=f"http://127.0.0.1:{store.port}",
+        region=REGION,
+        access_key_id=ACCESS_KEY,
+        secret_access_key=SECRET_KEY,
+        client_options={"allow_http": True},
+    )
+
+
+def _transfer(move: Callable[[str], Awaitable[int]], names: Sequence[str], at_once: int) -> tuple[int, float, float]:
+    left = iter(names)
+
     async def work() -> int:
-        return sum([await fetch(name) for name in left])
+        return sum([await move(name) for name in left])
 
     async def run() -> int:
         return sum(await asyncio.gather(*(work() for _ in range(at_once))))
