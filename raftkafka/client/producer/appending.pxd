@@ -49,6 +49,7 @@ cdef class Appender:
     cdef int64_t _batch_size, _time_ms
     cdef object _now_ms, _admit, _shared_time
 
+    cdef inline Filling _reserve_place(self, key, partition, int64_t size_bytes)
     @cython.locals(time_ms=int64_t)
     cdef inline object _now(self)
     @cython.locals(chosen=int64_t)

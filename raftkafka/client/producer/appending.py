@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from raftkafka.client.producer.futures import Delivery, LazyDelivery, Outcome
+from raftkafka.client.producer.futures import Delivery, LazyDelivery, Outcome, Waiter
 from raftkafka.client.types import Headers, RecordMetadata
 from raftkafka.model.compiled import objects
 from raftkafka.record import layout
@@ -202,17 +202,32 @@ class Appender:
         record = checked_record(key, value, self._now() if timestamp_ms is None else timestamp_ms, headers)
         size_bytes = layout.estimated_size(record[0], record[1], record[3])
         delivery = _DELIVERY.__new__(_DELIVERY)
-        batch = self._last_batch(record[0], partition)
-        # A record that fills its batch must wake the sender, hence one more byte.
-        if batch is None or not Filling.takes(batch, size_bytes + 1, self._batch_size):
-            return self._admit(partition, record)
-        if not Room.reserve_now(self._room, size_bytes):
+        batch = self._reserve_place(record[0], partition, size_bytes)
+        if batch is None:
             return self._admit(partition, record)
         objects.set_slot(_OUTCOME, delivery, batch.outcome)
         objects.set_slot(_INDEX, delivery, Filling.add(batch, record, size_bytes))
+        return delivery
+
+    def take(self, partition: int | None, record: RecordFields, size_bytes: int, waiter: Waiter, /) -> bool:
+        """Add a record that another thread has checked. False if it needs more than a place in an open batch."""
+        batch = self._reserve_place(record[0], partition, size_bytes)
+        if batch is None:
+            return False
+        batch.outcome.futures[Filling.add(batch, record, size_bytes)] = waiter
+        return True
+
+    def _reserve_place(self, key: bytes | None, partition: int | None, size_bytes: int) -> Filling | None:
+        """The open batch to which the caller must add the record. With None, nothing is reserved."""
+        batch = self._last_batch(key, partition)
+        # A record that fills its batch must wake the sender, hence one more byte.
+        if batch is None or not Filling.takes(batch, size_bytes + 1, self._batch_size):
+            return None
+        if not Room.reserve_now(self._room, size_bytes):
+            return None
         if key is None and partition is None:
             self._sticky.given_bytes += size_bytes
-        return delivery
+        return batch
 
     def _now(self) -> int:
         if self._now_ms is not None:

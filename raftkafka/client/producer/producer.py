@@ -409,6 +409,8 @@ class Producer(Transactional):
 
     def _take(self, topic: str, partition: int | None, record: RecordFields, size_bytes: int, waiter: Waiter) -> None:
         """`send` for a `BlockingProducer`, whose caller has checked the record and waited for memory."""
+        if (route := self._routes.get(topic)) is not None and route.take(partition, record, size_bytes, waiter):
+            return
         self._check_running()
         self._accumulator.overdraw(size_bytes)
         self._routing.take(topic, partition, record, size_bytes, waiter)

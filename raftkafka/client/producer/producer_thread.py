@@ -65,16 +65,16 @@ class _Record(NamedTuple):
     sender: SendingThread
     subject: Subject
     """The subject of the lines that are logged while the record is resolved."""
-    settle: Callable[[_Record, RecordMetadata | Exception], None]
+    thread: ProducerThread
 
     def done(self) -> bool:
         return False
 
     def set_result(self, result: RecordMetadata, /) -> None:
-        self.settle(self, result)
+        self.thread._settle(self, result)
 
     def set_exception(self, exception: Exception, /) -> None:
-        self.settle(self, exception)
+        self.thread._settle(self, exception)
 
 
 class ProducerThread:
@@ -143,7 +143,7 @@ class ProducerThread:
         sender = self.losses.sender()
         # The constructor of a named tuple is a Python function.
         record = tuple.__new__(
-            _Record, (topic, partition, fields, size_bytes, receipt, outputs, has_reader, sender, subject, self._settle)
+            _Record, (topic, partition, fields, size_bytes, receipt, outputs, has_reader, sender, subject, self)
         )
         if not self._accept(record):
             self._wait_to_accept(record, timeout_s)

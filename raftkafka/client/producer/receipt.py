@@ -1,9 +1,14 @@
-"""The future of a record that a `BlockingProducer` has accepted."""
+"""The future of a record that a `BlockingProducer` has accepted.
+
+The lock and the lists of a future cost more than sending its record, and most programs never wait for most records. So a
+receipt gets them on first use. Invariant: either the result or the first use comes first, as one atomic step decides.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from concurrent.futures import Future
+from typing import Any
 
 from raftkafka.client.losses import Loss
 from raftkafka.client.types import RecordMetadata
@@ -18,8 +23,22 @@ class Receipt(Future[RecordMetadata]):
     _metadata: RecordMetadata | None = None
     """The result, which can be read without the future's lock."""
 
+    def __init__(self) -> None:
+        """It leaves the future's fields to `__getattr__`."""
+
+    def __getattr__(self, name: str) -> Any:
+        """Take over the fields of an ordinary future. Threads that do so at the same time agree on each field."""
+        fields = self.__dict__
+        future: Future[RecordMetadata] = Future()
+        if isinstance(first := fields.setdefault("_first", future), RecordMetadata):
+            future.set_result(first)
+        for each in vars(future).items():
+            fields.setdefault(*each)
+        return object.__getattribute__(self, name)
+
     def succeed(self, metadata: RecordMetadata) -> None:
-        self.set_result(metadata)
+        if self.__dict__.setdefault("_first", metadata) is not metadata:
+            self.set_result(metadata)
         self._metadata = metadata  # last: a future that has given its result must be done
 
     def fail(self, loss: Loss) -> bool:

@@ -26,6 +26,7 @@ class Route:
         "_waiting",
         "append",
         "partitions",
+        "take",
     )
 
     def __init__(
@@ -54,7 +55,7 @@ class Route:
             now_ms=now_ms,
             admit=admit,
         )
-        self.append = appender.append
+        self.append, self.take = appender.append, appender.take
 
     def queue(self, key: bytes | None, size_bytes: int) -> PartitionQueue:
         """Choose the queue by key, or the sticky partition for a keyless record."""

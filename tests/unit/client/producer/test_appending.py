@@ -4,6 +4,7 @@ import gc
 import sys
 import time
 from collections import deque
+from types import SimpleNamespace
 
 import pytest
 
@@ -66,6 +67,17 @@ def test_a_record_with_a_key_and_headers_goes_to_the_partition_of_its_key():
     assert topic.counts() == (len(taken), size_bytes, size_bytes, 0)
     headers.clear()
     assert topic.batch.records[0] == (taken[0], b"", 7, (("trace", b"abc"), ("empty", None)))
+
+
+def test_a_record_of_another_thread_joins_an_open_batch_or_is_left_to_the_caller():
+    topic, record = Topic(), (None, b"x", 7, ())
+    topic.batch.outcome = outcome = SimpleNamespace(futures={})
+    taken = [topic.appender.take(partition, record, ONE_BYTE, partition) for partition in (0, 1, 2, None)]
+    assert taken == [False, True, False, True]
+    assert not topic.appender.take(1, record, BATCH_SIZE, "too large")
+    assert outcome.futures == {0: 1, 1: None}
+    assert topic.counts() == (2, 2 * ONE_BYTE, 2 * ONE_BYTE, ONE_BYTE)
+    assert not topic.admitted
 
 
 def test_a_custom_partitioner_gets_every_record_with_a_key():

@@ -159,5 +159,6 @@ def test_a_receipt_gives_no_result_before_it_is_done():
             super().set_result(result)
 
     receipt, metadata = Interrupted(), RecordMetadata("t", 0, 0, 0)
+    assert not receipt.done()
     receipt.succeed(metadata)
     assert receipt.result(0) == metadata
