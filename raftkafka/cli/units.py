@@ -58,7 +58,8 @@ def accept_units(command: click.Command) -> None:
     """Replace the types of the parameters that have a unit. A second call changes nothing."""
     for parameter in command.params:
         kind, placeholder = parameter.type, parameter.metavar or ""
-        unit = unit_of(max(parameter.opts, key=len)) or unit_of(placeholder)
+        is_range = isinstance(kind, click.IntRange | click.FloatRange)
+        unit = (unit_of(max(parameter.opts, key=len)) or unit_of(placeholder)) if is_range else None
         if unit is not None and isinstance(kind, click.IntRange):
             parameter.type = _WholeAmount(kind, unit)
         elif unit is not None and isinstance(kind, click.FloatRange):
