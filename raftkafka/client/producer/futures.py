@@ -9,15 +9,20 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextvars import Context
-from typing import Any, Final, Protocol, Self
+from typing import Any, Final, Protocol, Self, TypeVar
 
 from raftkafka.client.losses import Loss, Losses
 from raftkafka.client.outputs import Outputs
 from raftkafka.client.types import UNKNOWN_OFFSET, BatchMetadata, RecordMetadata, TopicPartition
+from raftkafka.model.compiled import objects
 from raftkafka.record.layout import RecordFields, timestamps_of
+
+Metadata = TypeVar("Metadata")
 
 _NOWHERE: Final = TopicPartition("", -1)
 _NO_OUTPUTS: Final[Mapping[Outputs, int]] = {}
+_new_tuple: Final = tuple.__new__
+_initialize: Final = asyncio.Future.__init__
 
 
 class Waiter(Protocol):
@@ -37,8 +42,6 @@ class Pending:
     `WATCHING` for which they were last noted.
     """
 
-    __slots__ = ("loop", "outputs", "watching")
-
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
         self.outputs = _NO_OUTPUTS
@@ -55,24 +58,11 @@ class Pending:
 
 
 class Outcome(Pending):
-    """The result of one batch. `futures` holds the initialized futures by record index."""
-
-    __slots__ = (
-        "_base_offset",
-        "_done",
-        "_error",
-        "_log_append_time_ms",
-        "_loss",
-        "_times",
-        "_topic_partition",
-        "_unseen",
-        "futures",
-    )
+    """The result of one batch. `futures` holds the initialized futures by record index. `claim_batch` sets `is_claimed`."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self.loop = loop
-        self.outputs = _NO_OUTPUTS
-        self.watching = None
+        Pending.__init__(self, loop)
+        self.is_claimed = False
         self.futures: dict[int, Waiter] = {}
         self._topic_partition = _NOWHERE
         self._done = False
@@ -126,8 +116,9 @@ class Outcome(Pending):
             self._times = timestamps_of(records)
         # Resolve in send order, regardless of the order of first use.
         for index in sorted(futures) if len(futures) > 1 else futures:
-            if not futures[index].done():
-                futures[index].set_result(self.metadata(index))
+            future = futures[index]
+            if not future.done():
+                future.set_result(self.metadata(index))
 
     def fail(self, error: Exception, count: int, losses: Losses | None) -> None:
         """Fail `count` records, and add them to `losses` unless a future passes the error to the program.
@@ -145,7 +136,7 @@ class Outcome(Pending):
                     told.append(index)
                 if losses is None and isinstance(future, asyncio.Future):
                     future.exception()
-        if losses is None:
+        if losses is None or self.is_claimed:
             return
         if self._has_unused_futures(len(futures), count):
             # Make asyncio log an unretrieved error once per batch.
@@ -169,11 +160,12 @@ class Outcome(Pending):
         time_ms = self._log_append_time_ms
         topic, partition = self._topic_partition
         offset = UNKNOWN_OFFSET if base == UNKNOWN_OFFSET else base + index
+        fields = topic, partition, offset, self._times[index] if time_ms < 0 else time_ms
         # The constructor of a named tuple is a Python function.
-        return tuple.__new__(RecordMetadata, (topic, partition, offset, self._times[index] if time_ms < 0 else time_ms))
+        return objects.untracked(_new_tuple(RecordMetadata, fields))
 
 
-class Delivery[Metadata](asyncio.Future[Metadata]):
+class Delivery(asyncio.Future[Metadata]):
     """The future of a `send` or a `send_batch`. It begins as a `LazyDelivery`, and changes its class as it is used.
 
     Each change sheds methods, which would slow every later call.
@@ -185,7 +177,7 @@ class Delivery[Metadata](asyncio.Future[Metadata]):
     outcome: Pending
 
 
-class UnusedDelivery[Metadata](Delivery[Metadata]):
+class UnusedDelivery(Delivery[Metadata]):
     """The program has not asked for the outcome yet."""
 
     __slots__ = ()
@@ -209,7 +201,7 @@ class UnusedDelivery[Metadata](Delivery[Metadata]):
         self.add_done_callback(fn, context=context)
 
 
-class LazyDelivery[Metadata](UnusedDelivery[Metadata]):
+class LazyDelivery(UnusedDelivery[Metadata]):
     """Made without `__init__`, by `of` or by an `Appender`."""
 
     __slots__ = ()
@@ -252,7 +244,7 @@ class LazyDelivery[Metadata](UnusedDelivery[Metadata]):
         self.set_exception(exception)
 
 
-def observe[Metadata](future: asyncio.Future[Metadata], on_done: Callable[[Metadata | BaseException], None]) -> None:
+def observe(future: asyncio.Future[Metadata], on_done: Callable[[Metadata | BaseException], None]) -> None:  # noqa: UP047 - Cython
     """Pass the result or the error to `on_done`. Unlike a callback, this does not count as the program's use of the future."""
 
     def pass_on(_: object) -> None:
@@ -267,18 +259,32 @@ def observe[Metadata](future: asyncio.Future[Metadata], on_done: Callable[[Metad
     asyncio.Future.add_done_callback(future, pass_on)
 
 
+def claim_batch(future: asyncio.Future[RecordMetadata]) -> Outcome | None:
+    """The batch of a record, or None if the record waits for metadata, and may later join any batch.
+
+    The caller must be the producer's only sender, and use a future of each batch. The others never count as lost.
+    """
+    assert isinstance(future, Delivery)
+    outcome = future.outcome
+    if not isinstance(outcome, Outcome):
+        return None
+    outcome.is_claimed = True
+    return outcome
+
+
 def _set_up(future: asyncio.Future[Any]) -> None:
     if isinstance(future, LazyDelivery):  # the program may have kept a method of the lazy future
         future.__class__ = UnusedDelivery  # type: ignore[assignment]
-        asyncio.Future.__init__(future, loop=future.outcome.loop)
-        future.outcome.join(future.index, future)
+        outcome = future.outcome
+        _initialize(future, loop=outcome.loop)
+        outcome.join(future.index, future)
 
 
 def _use(future: Delivery[Any]) -> None:
     is_lazy, outcome = future.__class__ is LazyDelivery, future.outcome
     future.__class__ = Delivery
     if is_lazy:
-        asyncio.Future.__init__(future, loop=outcome.loop)
+        _initialize(future, loop=outcome.loop)
         outcome.join(future.index, future)
     if is_lazy or not future.cancelled():
         outcome.use(future.index)

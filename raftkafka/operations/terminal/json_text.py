@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from json.encoder import encode_basestring, encode_basestring_ascii
 from typing import Final
 
 _encode: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
@@ -15,14 +14,12 @@ _OBEYED: Final = re.compile("[\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069\ud
 
 def json_text(value: object, *, ascii_only: bool = False) -> str:
     """Serialize `value` as a single line of JSON."""
-    if ascii_only:
-        return _encode_ascii(value)
-    return _OBEYED.sub(_escape, _encode(value))
+    return _encode_ascii(value) if ascii_only else harmless(_encode(value))
 
 
-def json_string(text: str) -> str:
-    """As `json_text`, but faster: ASCII needs no second pass."""
-    return encode_basestring_ascii(text) if text.isascii() else _OBEYED.sub(_escape, encode_basestring(text))
+def harmless(text: str) -> str:
+    """Escape in JSON what a terminal would obey. None of that is printable, which is much faster to check."""
+    return text if text.isprintable() else _OBEYED.sub(_escape, text)
 
 
 def _escape(found: re.Match[str]) -> str:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 from base64 import b64encode
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from json.encoder import encode_basestring, encode_basestring_ascii
 from typing import Any, Final
 
 from raftkafka.cli.escapes import unescaped
 from raftkafka.client.types import TopicPartition
-from raftkafka.operations.terminal.json_text import json_string
+from raftkafka.operations.terminal.json_text import harmless
 from raftkafka.record.iterate import Record
 
 Form = Callable[[TopicPartition, Record], bytes]
@@ -32,6 +33,10 @@ def values(items: Sequence[bytes | None]) -> bytes:
     return b"\n".join([*items, b""])  # type: ignore[list-item]  # None was replaced
 
 
+def lines(form: Form, partition: TopicPartition, records: Sequence[Record]) -> list[bytes]:
+    return [form(partition, each) for each in records]
+
+
 def value_line(partition: TopicPartition, record: Record) -> bytes:
     """The value and a line feed; a value that is null is an empty line."""
     return (record.value or b"") + b"\n"
@@ -44,10 +49,10 @@ def offset_line(partition: TopicPartition, record: Record) -> bytes:
 
 def json_line(partition: TopicPartition, record: Record) -> bytes:
     """A JSON document with everything that the record holds. Encoding a dict would take over twice as long."""
-    listed = ",".join([f'{{"name":{json_string(name)},"value{_member(each)}}}' for name, each in record.headers])
+    listed = ",".join([f'{{"name":{_string(name)},"value{_member(each)}}}' for name, each in record.headers])
     mark = f',"transaction":"{record.transaction}"' if isinstance(record, MarkedRecord) else ""
     return (
-        f'{{"topic":{json_string(partition.topic)},"partition":{partition.partition},"offset":{record.offset},'
+        f'{{"topic":{_string(partition.topic)},"partition":{partition.partition},"offset":{record.offset},'
         f'"timestamp":{record.timestamp_ms},"key{_member(record.key)},"value{_member(record.value)},'
         f'"headers":[{listed}]{mark}}}\n'
     ).encode()
@@ -64,9 +69,14 @@ def _member(content: bytes | None) -> str:
     if content is None:
         return '":null'
     try:
-        return '":' + json_string(content.decode())
+        return '":' + _string(content.decode())
     except UnicodeDecodeError:
         return f'_base64":"{b64encode(content).decode()}"'
+
+
+def _string(text: str) -> str:
+    """As `json_text`, but faster: ASCII needs no second pass."""
+    return encode_basestring_ascii(text) if text.isascii() else harmless(encode_basestring(text))
 
 
 def template(text: str) -> Form:

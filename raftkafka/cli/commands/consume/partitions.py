@@ -7,16 +7,17 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from bisect import bisect_left
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from itertools import groupby
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from pathlib import Path
 from typing import Final
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.commands.consume.formats import Form, Lines, value_line, values
+from raftkafka.cli.commands.consume.formats import Form, Lines, lines, value_line, values
 from raftkafka.cli.commands.consume.hidden import await_hidden_records
 from raftkafka.cli.commands.consume.last import last_records
 from raftkafka.client.consumer.consumer import Consumer
@@ -106,12 +107,12 @@ class Reading:
     async def _lines(self, partition: TopicPartition, records: Sequence[Record]) -> list[bytes]:
         if self.decoded:
             return await self.decoded(partition, records)
-        return [self.form(partition, each) for each in records]
+        return lines(self.form, partition, records)
 
     async def _write_in_order(self, write: Write, records: Sequence[tuple[TopicPartition, Record]]) -> None:
         grouped = groupby(sorted(records, key=itemgetter(0)), itemgetter(0))
-        lines = {each: iter(await self._lines(each, [record for _, record in pairs])) for each, pairs in grouped}
-        await write(b"".join([next(lines[each]) for each, _ in records]))
+        left = {each: iter(await self._lines(each, [record for _, record in pairs])) for each, pairs in grouped}
+        await write(b"".join([next(left[each]) for each, _ in records]))
 
     async def _partitions(self) -> list[TopicPartition]:
         found = await known_partitions(self.consumer, self.topic, self.waiting_for)
@@ -166,7 +167,7 @@ class Reading:
             return
         most = min(self.max_messages or _RECORDS_PER_POLL, _RECORDS_PER_POLL)
         for each, records in (await self.consumer.poll(_POLL_MS, most)).items():
-            wanted = [record for record in records if record.offset < ends[each]] if ends else records
+            wanted = records[: bisect_left(records, ends[each], key=attrgetter("offset"))] if ends else records
             await write(b"".join(await self._lines(each, self._counted(wanted))))
 
 

@@ -10,7 +10,7 @@ import weakref
 import pytest
 
 from raftkafka.client.losses import Losses
-from raftkafka.client.producer.futures import Delivery, LazyDelivery, Outcome
+from raftkafka.client.producer.futures import Delivery, LazyDelivery, Outcome, Pending, claim_batch
 from raftkafka.client.types import UNKNOWN_OFFSET, RecordMetadata, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -120,6 +120,18 @@ async def test_a_failure_that_nobody_asks_for_is_logged_once_for_a_batch(looked_
     gc.collect()
     assert len(caplog.records) == 1 - looked_at
     assert all("never retrieved" in record.getMessage() for record in caplog.records)
+
+
+async def test_one_future_stands_for_a_claimed_batch(caplog):
+    (outcome, futures), (_, [other]), losses = outcome_of(), outcome_of(1), Losses()
+    assert claim_batch(futures[0]) is claim_batch(futures[3]) is not claim_batch(other)
+    assert claim_batch(LazyDelivery.of(Pending(outcome.loop))) is None
+    outcome.fail(ERROR, 4, losses)
+    assert losses.error() is None
+    assert futures[0].exception() is ERROR
+    del outcome, futures
+    gc.collect()
+    assert not caplog.records
 
 
 async def test_who_keeps_a_future_does_not_keep_the_records():

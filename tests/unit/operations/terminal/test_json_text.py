@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from raftkafka.operations.terminal.json_text import json_string, json_text
+from raftkafka.operations.terminal.json_text import json_text
 
 
 @pytest.mark.parametrize("text", ["세계", "café", "😀", "가\u3000나", "a\u200db"])
@@ -23,6 +23,8 @@ def test_what_a_terminal_obeys_is_escaped(text):
     assert written.encode().isascii()
 
 
-def test_a_string_by_itself_gets_the_same_escapes():
-    texts = [start + chr(code) for code in [*range(0x2100), 0xD800, 0x1F600] for start in ("", "é")]
-    assert list(map(json_string, texts)) == list(map(json_text, texts))
+def test_every_obeyed_character_is_escaped_and_not_printable():
+    ranges = (0x7F, 0x9F), (0x2028, 0x202E), (0x2066, 0x2069), (0xD800, 0xDFFF)
+    for code in [code for first, last in ranges for code in range(first, last + 1)]:
+        assert json_text(f"é{chr(code)}") == f'"é\\u{code:04x}"'
+        assert not chr(code).isprintable()

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from raftkafka.cli.commands.consume.formats import FORMS, template, values
 from raftkafka.client.types import TopicPartition
+from raftkafka.operations.terminal.json_text import json_text
 from raftkafka.record.iterate import Record
 
 HERE = TopicPartition("t", 2)
@@ -42,6 +43,13 @@ def test_json_has_everything(value: bytes | None, expected: dict[str, Any]) -> N
         "headers": [{"name": "h", "value_base64": "/g=="}],
         **expected,
     }  # fmt: skip
+
+
+def test_a_line_of_json_has_the_same_escapes_as_other_json() -> None:
+    for text in [start + chr(code) for code in [*range(0x100), 0x2028, 0x202E, 0x1F600] for start in ("", "é")]:
+        line = FORMS["json"](HERE, Record(0, 0, text.encode(), text.encode(), ((text, text.encode()),))).decode()
+        assert line == json_text(json.loads(line)) + "\n"
+        assert json.loads(line)["value"] == text
 
 
 RECORD = Record(offset=7, timestamp_ms=1_700_000_000_123, key=b"k", value=b"v\xff", headers=(("a", b"1"), ("b", None)))

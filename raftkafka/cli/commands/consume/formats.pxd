@@ -1,0 +1,2 @@
+cdef str _member(content)
+cdef str _string(str text)
