@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import signal
@@ -112,6 +113,25 @@ def test_keys_and_json(cli: Rk, topic: str) -> None:
     ]  # fmt: skip
     assert len({record["partition"] for record in records if record["key"] == "k1"}) == 1
     assert all(record["topic"] == topic and record["headers"] == [] for record in records)
+
+
+def test_the_report_has_each_line_with_a_key_at_its_offset(cli: Rk, topic: str) -> None:
+    cli("topic", "create", topic, "--partitions", "3")
+    lines = "".join(f"key-{number % 50}:{number:0100}\n" for number in range(5_000))
+    [report] = documents(cli("produce", topic, "--key-separator", ":", "--json", stdin=lines))
+    assert report["lines"] == 5_000
+    for each in report["partitions"]:
+        options = "--partition", str(each["partition"]), "--template", r"{key}:{value}\n"
+        stored = cli("consume", topic, "--from-beginning", "--until-end", *options).stdout
+        assert each["sha256"] == hashlib.sha256(stored.encode()).hexdigest()
+        assert each["ranges"] == [[0, stored.count("\n") - 1]]
+
+
+def test_a_refused_batch_of_lines_with_keys_is_reported_once(cli: Rk, topic: str) -> None:
+    cli("topic", "create", topic, "--config", "max.message.bytes=200")
+    [said] = cli("produce", topic, "--key-separator", ":", stdin="key:value\n" * 50, code=1).stderr.splitlines()
+    assert said.startswith("rk: MESSAGE_TOO_LARGE")
+    assert said.endswith("(0 lines acknowledged, 50 failed or unknown)")
 
 
 @pytest.mark.release

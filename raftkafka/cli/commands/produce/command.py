@@ -131,6 +131,7 @@ def produce(
         drafts=Drafts(documents=documents, key_separator=separator),
         headers=_headers(headers),
         places_known=acks != "0",
+        reports_places=json or report is not None,
         read_configs=read_configs if documents and not accept_expiry else None,
         **given,
     )

@@ -9,7 +9,7 @@ import json
 from base64 import b64decode
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from raftkafka._input_files import TOO_MANY_VALUES, has_too_many_values
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from raftkafka.schemas.encoder import Encoder, Origin
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True)
 class Draft:
     """The record of one line.
 
@@ -33,6 +33,7 @@ class Draft:
     line: bytes
     key: bytes | None = None
     value: bytes | None = None
+    _: KW_ONLY
     headers: Headers = ()
     partition: int | None = None
     timestamp_ms: int | None = None
@@ -112,7 +113,8 @@ class Drafts:
     def _split(self, line: bytes) -> Draft:
         key, found, value = line.partition(self._key_separator) if self._key_separator else (b"", b"", line)
         self._without_key += not found
-        draft = Draft(number=self._lines, line=line, key=key if found else None, value=value if found else line)
+        # With keywords, the call takes twice as long.
+        draft = Draft(self._lines, line, key, value) if found else Draft(self._lines, line, None, line)
         if found and "key" in self.encoders:
             draft.spellings["key"] = _json(key.decode()).encode()
         return draft

@@ -19,6 +19,7 @@ from raftkafka.cli.commands.produce.records import Draft, Drafts
 from raftkafka.cli.commands.produce.retention import Configs, RetentionGuard
 from raftkafka.cli.commands.produce.sizes import LARGE_LINE_BYTES, for_large_lines, with_remedy
 from raftkafka.cli.commands.produce.text import Text
+from raftkafka.client.producer.futures import claim_batch
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.types import BatchMetadata, Headers, RecordMetadata, WallClock
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
@@ -47,6 +48,8 @@ class Sending:
     headers: Headers
     rate: float | None
     places_known: bool
+    reports_places: bool
+    """Whether the report will be read. Its digests cost more than sending the lines."""
     read_configs: Callable[[], Awaitable[Configs | None]] | None
     """Gets the topic's configs. It is None if its retention is not to be checked."""
 
@@ -61,6 +64,8 @@ class Sending:
         self._stack = AsyncExitStack()
         self._large_producer: Producer | None = None
         """Started for the first large line. The other lines stay in requests of the usual size."""
+        self._batches: dict[object, list[bytes]] = {}
+        """The last lines of each batch that has no outcome yet. A callback for each line would cost more than sending it."""
         self._report = DeliveryReport(self.topic, lambda: time.monotonic() * 1000)
 
     async def send_all(self, encoders: AbstractAsyncContextManager[Mapping[str, Encoder]], **settings: Any) -> None:
@@ -190,29 +195,43 @@ class Sending:
         drafts, problem = await self.drafts.of(group)
         await producer.ready()
         for each in drafts:
-
-            def done(future: asyncio.Future[RecordMetadata], text: bytes = each.line) -> None:
-                if self._succeeded(future):
-                    self._acknowledged(future.result().partition, future.result().offset, [text])
-
             partition = self._place(each)
             if self._guard is not None:
                 self._guard.admit(each, partition)
             self._moved += self.partition is None and partition not in (None, each.partition)
             self._taken += 1
             try:
-                producer.send(
+                future = producer.send(
                     self.topic,
                     each.value,
                     key=each.key,
                     partition=partition,
                     timestamp_ms=each.timestamp_ms,
                     headers=(*each.headers, *self.headers),
-                ).add_done_callback(done)
+                )
             except ApiError as error:
                 raise ApiError(error.code, f"line {each.number}: {error.message}") from None
+            if (lines := self._batches.get(batch := claim_batch(future))) is None:
+                lines = self._follow(batch, future)
+            lines.append(each.line)
         if problem is not None:
             raise ValueError(problem)
+
+    def _follow(self, batch: object, first: asyncio.Future[RecordMetadata]) -> list[bytes]:
+        """A list for the lines that get consecutive offsets, from that of `first`."""
+        lines: list[bytes] = []
+        if batch is None:
+            self._batches.clear()  # this record may come between two others of any batch
+        else:
+            self._batches[batch] = lines
+
+        def done(future: asyncio.Future[RecordMetadata]) -> None:
+            self._batches.pop(batch, None)
+            if self._succeeded(future):
+                self._acknowledged(future.result().partition, future.result().offset, lines)
+
+        first.add_done_callback(done)
+        return lines
 
     def _place(self, draft: Draft) -> int | None:
         """Records of one partition stay together, which keeps their order."""
@@ -227,7 +246,7 @@ class Sending:
             self._progress.show(f"{self._report.lines:,} lines, {self._report.lines / seconds:,.0f} per second")
 
     def _acknowledged(self, partition: int, first_offset: int, lines: Sequence[bytes]) -> None:
-        if self.places_known:
+        if self.places_known and self.reports_places:
             self._report.acknowledge(partition, first_offset, lines)
         else:
             self._report.count(lines)
