@@ -2,10 +2,13 @@ cimport cython
 from libc.stdint cimport int64_t
 
 from raftkafka.broker.partitions cimport targets
+from raftkafka.model.compiled cimport objects
 from raftkafka.storage.replica cimport append_rules
 from raftkafka.storage.replica.append_state cimport AppendState
 
 cdef int64_t _LATEST, _MAX_TIMESTAMP
+cdef object _NONE
+cdef type _Row
 
 @cython.final
 cdef class OffsetLookup:

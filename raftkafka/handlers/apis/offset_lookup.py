@@ -5,16 +5,17 @@ cache. `offset_searches` serves the others.
 """
 
 from collections.abc import Callable, Sequence
-from typing import Final
+from typing import Any, Final
 
 from raftkafka.broker.partitions import targets
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.handlers.apis.offset_searches import PLACES, by_place, by_time, new_row, refusal
+from raftkafka.handlers.apis.offset_searches import PLACES, by_place, by_time, refusal
 from raftkafka.model.api import offsets as api
 from raftkafka.model.api.fetch import READ_COMMITTED
+from raftkafka.model.compiled import objects
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
-from raftkafka.model.ids import NO_NODE, PartitionIndex, TopicId
+from raftkafka.model.ids import NO_NODE, NO_TIMESTAMP, PartitionIndex, TopicId
 from raftkafka.model.slices import pause, sliced_sparsely
 from raftkafka.storage.log import LogChangedError
 from raftkafka.storage.replica import append_rules
@@ -22,6 +23,8 @@ from raftkafka.storage.replica.append_state import AppendState
 
 _LATEST: Final = api.LATEST
 _MAX_TIMESTAMP: Final = api.MAX_TIMESTAMP
+_NONE: Final = ErrorCode.NONE
+_Row: Final = api.ListOffsetsPartitionResponse
 
 
 class OffsetLookup:
@@ -77,6 +80,7 @@ class OffsetLookup:
             end = partition.last_stable_offset if self._reads_committed else state.high_watermark
         if timestamp != _LATEST:
             return by_time(partition, wanted, end, is_final=is_final, is_native=self._is_native)
-        return new_row(
-            topic_id=wanted.topic_id, partition=wanted.partition, offset=end, leader_epoch=state.leader_epoch
-        )
+        row: Any = _Row.__new__(_Row)  # a call of the class would take most of the row's time
+        row.topic_id, row.partition, row.error_code = wanted.topic_id, wanted.partition, _NONE
+        row.timestamp, row.offset, row.leader_epoch = NO_TIMESTAMP, end, state.leader_epoch
+        return objects.untracked(row)  # type: ignore[no-any-return]

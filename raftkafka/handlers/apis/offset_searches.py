@@ -13,7 +13,7 @@ from raftkafka.storage.log import LogChangedError
 from raftkafka.storage.read.lookup import Found
 
 PLACES: Final = frozenset({api.EARLIEST, api.EARLIEST_LOCAL, api.LATEST_TIERED, api.EARLIEST_NOT_TIERED})
-new_row: Final = constructor_of(api.ListOffsetsPartitionResponse)
+_row: Final = constructor_of(api.ListOffsetsPartitionResponse)
 
 
 class _Visible(NamedTuple):
@@ -92,13 +92,13 @@ def _place(partition: Partition, which: int) -> tuple[Offset, LeaderEpoch]:
 
 def row_of(wanted: api.ListOffsetsPartition, found: Found | None) -> api.ListOffsetsPartitionResponse:
     timestamp, offset, epoch = found or (NO_TIMESTAMP, NO_OFFSET, NO_EPOCH)
-    return new_row(
+    return _row(
         topic_id=wanted.topic_id, partition=wanted.partition, timestamp=timestamp, offset=offset, leader_epoch=epoch
     )
 
 
 def refusal(wanted: api.ListOffsetsPartition, code: ErrorCode) -> api.ListOffsetsPartitionResponse:
-    return new_row(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
+    return _row(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
 
 
 async def search_remote(

@@ -14,6 +14,7 @@ cdef extern from "Python.h":
         Py_hash_t ob_hash
     object _PyObject_GC_NewVar "(PyObject *)_PyObject_GC_NewVar" (PyTypeObject *kind, Py_ssize_t items)
     bint PyUnicode_IS_COMPACT_ASCII(object text)
+    bint PyObject_IS_GC(object value)
     void PyObject_GC_UnTrack(void *tracked)
 
 cdef inline int64_t int64(number) except? -1:
@@ -74,10 +75,10 @@ cdef inline int move(bytearray buffer, int64_t to, int64_t at, int64_t size) exc
     memmove(&PyByteArray_AS_STRING(buffer)[to], &PyByteArray_AS_STRING(buffer)[at], size)
     return 0
 
-cdef inline object untracked(items):
-    if isinstance(items, tuple):
-        PyObject_GC_UnTrack(<PyObject *>items)
-    return items
+cdef inline object untracked(value):
+    if PyObject_IS_GC(value):
+        PyObject_GC_UnTrack(<PyObject *>value)
+    return value
 
 cdef inline object named_five(type kind, first, second, third, fourth, fifth):
     if kind is None or (<PyTypeObject *>kind).tp_base != <PyTypeObject *>tuple:

@@ -67,9 +67,9 @@ def move(buffer: bytearray, to: int, at: int, size: int) -> None:
     put_bytes(buffer, to, bytes(buffer[at : at + size]))
 
 
-def untracked[Items: tuple[object, ...]](items: Items) -> Items:
-    """Hide from the garbage collector a tuple that cannot be part of a cycle. Many tuples slow each collection."""
-    return items
+def untracked[T](value: T) -> T:
+    """Hide from the garbage collector a tuple or a row that cannot be part of a cycle. Many slow each collection."""
+    return value
 
 
 def named_five[Named: tuple[object, ...]](kind: type[Named], *items: object) -> Named:

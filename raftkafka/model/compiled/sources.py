@@ -72,6 +72,7 @@ SOURCES = (
     "raftkafka.wire.kafka.commit",
     "raftkafka.wire.kafka.cursor",
     "raftkafka.wire.kafka.fetch",
+    "raftkafka.wire.kafka.list_offsets",
     "raftkafka.wire.kafka.output",
     "raftkafka.wire.kafka.produce",
 )

@@ -31,6 +31,7 @@ from raftkafka.wire.kafka.api import Api
 
 PRODUCE: Final = 0
 FETCH: Final = 1
+LIST_OFFSETS: Final = 2
 OFFSET_COMMIT: Final = 8
 API_VERSIONS: Final = 18
 API_VERSIONS_HIGH: Final = 4

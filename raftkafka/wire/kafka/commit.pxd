@@ -12,8 +12,5 @@ cdef object _NONE
 cpdef CommitTable read(Cursor given, names, int64_t elements_max)
 @cython.locals(topic=CommitTopic)
 cdef CommitTopic _read_topic(Cursor given, names, CommitTable table)
-@cython.locals(size=int64_t)
-cdef _string(Cursor given, bint is_nullable)
-cdef int64_t _count(Cursor given) except -1
 @cython.locals(topic=CommitTopic, row=CommitRow, done=int64_t)
 cpdef bytes write(CommitTable table, Output out)

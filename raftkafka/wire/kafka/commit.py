@@ -6,7 +6,7 @@ Kafka 4 has removed version 1. sarama 1.3x sends it by default, and reports no e
 from typing import Any, Final
 
 from raftkafka.model.commit_table import CommitRow, CommitTable, CommitTopic
-from raftkafka.model.encoding.kafka_types import PIECE_MAX_BYTES, UUID_BYTES, malformed
+from raftkafka.model.encoding.kafka_types import UUID_BYTES
 from raftkafka.model.errors import ErrorCode, ProtocolError
 from raftkafka.model.ids import NO_EPOCH, NO_TOPIC_ID
 from raftkafka.model.slices import pause
@@ -38,13 +38,13 @@ def read(given: Cursor, names: TopicNames, elements_max: int) -> CommitTable:
     if not LOW <= version <= HIGH:
         raise ProtocolError(f"version {version} of OffsetCommit is not served")
     given.begin_body(version >= FLEXIBLE, elements_max)
-    group_id, generation_id, member_id = _string(given, False), given.int32(), _string(given, False)
-    instance_id = _string(given, True) if version >= _INSTANCE_FROM else None
+    group_id, generation_id, member_id = given.strict_string(False), given.int32(), given.strict_string(False)
+    instance_id = given.strict_string(True) if version >= _INSTANCE_FROM else None
     table = CommitTable(group_id, generation_id, member_id, instance_id)  # type: ignore[arg-type]
     table.kafka_version, table.client_id, table.envelope = version, given.client_id, given.correlation_id
     if _RETENTION_FROM <= version <= _RETENTION_UNTIL:
         table.retention_time_ms = given.int64()
-    for index in range(_count(given)):
+    for index in range(given.strict_count()):
         if index:
             pause()
         table.add(_read_topic(given, names, table))
@@ -59,41 +59,19 @@ def _read_topic(given: Cursor, names: TopicNames, table: CommitTable) -> CommitT
         topic = CommitTopic(names.topic_name(topic_id) or "", topic_id, [])
         table.may_be_held = table.may_be_held or not topic.name
     else:
-        topic = CommitTopic(_string(given, False), NO_TOPIC_ID, [])
-    for index in range(1, _count(given) + 1):
+        topic = CommitTopic(given.strict_string(False), NO_TOPIC_ID, [])
+    for index in range(1, given.strict_count() + 1):
         partition, offset = given.int32(), given.int64()
         epoch = given.int32() if given.version >= _EPOCH_FROM else NO_EPOCH
         if given.version < _RETENTION_FROM:
             given.int64()
-        metadata = _string(given, True)
+        metadata = given.strict_string(True)
         topic.partitions.append(CommitRow(partition, offset, epoch, metadata))  # type: ignore[arg-type]
         given.tags()
         if metadata or not index % _ROWS_AT_ONCE:
             pause()
     given.tags()
     return topic
-
-
-def _string(given: Cursor, is_nullable: bool) -> Any:
-    """Stricter than the cursor's own method, because these strings are stored."""
-    size = given.varint() - 1 if given.flexible else given.int16()
-    if size == -1:
-        return None if is_nullable else malformed("null in place of a string")
-    if size > PIECE_MAX_BYTES:  # decoding cannot pause
-        malformed(f"a string of more than {PIECE_MAX_BYTES} bytes")
-    try:
-        return str(given.take(size), "utf-8") if size else ""
-    except UnicodeDecodeError:
-        malformed("a string is not UTF-8")
-
-
-def _count(given: Cursor) -> int:
-    """The cursor takes null for an empty array. The first byte tells them apart."""
-    start = given.at
-    count = given.count()
-    if not count and (not given.data[start] & 1 if given.flexible else given.data[start]):
-        malformed("null in place of an array")
-    return count
 
 
 def write(table: CommitTable, out: Output) -> bytes:

@@ -29,6 +29,9 @@ cdef class Cursor:
     cdef bytes _copy(self, int64_t size, str otherwise)
     cpdef string(self)
     cpdef int64_t count(self) except -1
+    @cython.locals(size=int64_t)
+    cpdef strict_string(self, bint is_nullable)
+    cpdef int64_t strict_count(self) except -1
     cdef int64_t counted(self, int64_t count) except -1
     cpdef int64_t skip_records(self) except -1
     cpdef int tags(self) except -1

@@ -5,10 +5,10 @@ and only after `skip` has checked that.
 """
 
 from struct import Struct
-from typing import Final
+from typing import Any, Final
 
 from raftkafka.model.compiled import objects
-from raftkafka.model.encoding.kafka_types import UUID_BYTES, malformed
+from raftkafka.model.encoding.kafka_types import PIECE_MAX_BYTES, UUID_BYTES, malformed
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import TopicId
 from raftkafka.model.slices import sliced_rows
@@ -112,6 +112,26 @@ class Cursor:
         if count > self.end - self.at:
             malformed("an array announces more than is there")
         return self.counted(count) if count > 0 else 0
+
+    def strict_string(self, is_nullable: bool) -> Any:
+        """As `string`, for one that is stored or repeated in the response."""
+        size = self.varint() - 1 if self.flexible else self.int16()
+        if size == -1:
+            return None if is_nullable else malformed("null in place of a string")
+        if size > PIECE_MAX_BYTES:  # decoding cannot pause
+            malformed(f"a string of more than {PIECE_MAX_BYTES} bytes")
+        try:
+            return self._copy(size, "a length reaches beyond its end").decode() if size else ""
+        except UnicodeDecodeError:
+            malformed("a string is not UTF-8")
+
+    def strict_count(self) -> int:
+        """As `count`, but null is malformed. The first byte tells it from an empty array."""
+        start = self.at
+        count = self.count()
+        if not count and (not self.data[start] & 1 if self.flexible else self.data[start]):
+            malformed("null in place of an array")
+        return count
 
     def counted(self, count: int) -> int:
         """Charge so many elements to the limit of the request."""

@@ -6,24 +6,10 @@ from typing import Any, Final
 
 from raftkafka.model.api import offsets as api
 from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartition, DeleteRecordsPartitionResponse
-from raftkafka.model.constructors import constructor_of
-from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows, sliced_sparsely
+from raftkafka.wire.kafka import list_offsets
 from raftkafka.wire.kafka.api import UNKNOWN_TOPIC_ID_AS_NAME, Api, TopicNames, regroup, resolve, without_rows
-from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, THROTTLE, Field, Structure, rows
-
-_SPECIAL: Final[dict[int, int]] = {
-    api.LATEST: 1,
-    api.EARLIEST: 1,
-    api.MAX_TIMESTAMP: 7,
-    api.EARLIEST_LOCAL: 8,
-    api.LATEST_TIERED: 9,
-    api.EARLIEST_NOT_TIERED: 11,
-}
-"""Special timestamps, and the version that introduced each."""
-
-_E: Final = ErrorCode
-_row: Final = constructor_of(api.ListOffsetsPartition)
+from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, STRING, THROTTLE, Field, Structure, rows
 
 
 def _topics(*fields: Field, of: Any = tuple) -> Field:
@@ -31,39 +17,11 @@ def _topics(*fields: Field, of: Any = tuple) -> Field:
     return rows("topics", dict, Field("name", STRING), partitions)
 
 
-def _list(asked: dict[str, Any], names: TopicNames, version: int) -> api.ListOffsets:
-    """Adds to `asked` the positions of the rows whose timestamp has no meaning in this version."""
-    resolve(asked["topics"], names)
-    wanted: list[api.ListOffsetsPartition] = []
-    meaningless = asked["meaningless"] = []
-    for topic in sliced_rows(asked["topics"]):
-        topic_id = topic["topic_id"]
-        for partition, epoch, timestamp in sliced_sparsely(topic["partitions"]):
-            looked_up = timestamp
-            if timestamp < 0 and version < _SPECIAL.get(timestamp, NEVER):
-                # It looks up the log start instead, so that it passes the usual checks.
-                meaningless.append(len(wanted))
-                looked_up = api.EARLIEST
-            wanted.append(_row(topic_id=topic_id, partition=partition, current_leader_epoch=epoch, timestamp=looked_up))
-    return api.ListOffsets(isolation_level=asked["isolation_level"], partitions=tuple(wanted))
-
-
-def _listed(
-    asked: dict[str, Any], response: api.ListOffsetsResponse, names: TopicNames, version: int
-) -> dict[str, Any]:
-    told = list(response.partitions)
-    for at in sliced_sparsely(asked["meaningless"]):
-        if (found := told[at]).error_code is not _E.TOPIC_AUTHORIZATION_FAILED:
-            told[at] = api.ListOffsetsPartitionResponse(
-                topic_id=found.topic_id, partition=found.partition, error_code=_E.UNSUPPORTED_VERSION
-            )
-    return {"throttle_time_ms": response.throttle_time_ms, "topics": regroup(asked["topics"], told)}
-
-
+# For our client of other clusters. The broker's own codec is written by hand, in `list_offsets.py`.
 LIST_OFFSETS: Final = Api(
-    low=1,
-    high=11,
-    flexible=6,
+    low=list_offsets.LOW,
+    high=list_offsets.HIGH,
+    flexible=list_offsets.FLEXIBLE,
     request=Structure(
         dict,
         Field("replica_id", INT32),
@@ -87,10 +45,6 @@ LIST_OFFSETS: Final = Api(
             of=api.ListOffsetsPartitionResponse,
         ),
     ),
-    asks=_list,
-    answers=_listed,
-    errors=(UNKNOWN_TOPIC_ID_AS_NAME, (_E.OFFSET_NOT_AVAILABLE, _E.LEADER_NOT_AVAILABLE, 4)),
-    refuse=without_rows,
 )
 
 

@@ -21,13 +21,14 @@ from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.features import KAFKA_FEATURES, METADATA_VERSION, SUPPORTED
 from raftkafka.model.ids import NodeId
 from raftkafka.record.batch_cursor import BatchCursor
-from raftkafka.wire.kafka import commit, fetch, produce, share_fetch
+from raftkafka.wire.kafka import commit, fetch, list_offsets, produce, share_fetch
 from raftkafka.wire.kafka.api import TopicNames, body_reader, request_reader, response_writer
 from raftkafka.wire.kafka.apis import (
     API_VERSIONS,
     API_VERSIONS_HIGH,
     APIS,
     FETCH,
+    LIST_OFFSETS,
     OFFSET_COMMIT,
     PRODUCE,
     SHARE_ACKNOWLEDGE,
@@ -129,6 +130,9 @@ class KafkaSession:
         elif key == OFFSET_COMMIT:
             asked = commit.read(cursor, names, self.rows_max)
             request = asked.request()
+        elif key == LIST_OFFSETS:
+            asked = list_offsets.read(cursor, names, self.rows_max * factor)
+            request = asked.request
         elif key in _OF_SHARE_SESSIONS:
             cursor.begin_body(True, self.rows_max * factor)
             request = _OF_SHARE_SESSIONS[key](cursor, version, names)
@@ -181,6 +185,8 @@ class KafkaSession:
         if key == OFFSET_COMMIT:
             incoming.asked.adopt(response)
             return [commit.write(incoming.asked, Output())]
+        if key == LIST_OFFSETS:
+            return [list_offsets.write(incoming.asked, response, Output())]
         if key == PRODUCE:
             incoming.asked.adopt(response)
             return [produce.write(incoming.asked, Output(), self.address)]
