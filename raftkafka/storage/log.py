@@ -306,7 +306,10 @@ class Log:
         )
 
     def has_moved_since(self, saved: LogState) -> bool:
-        """Whether an offset differs from `saved`, or a file of the log waits for a save. It costs far less than `describe`."""
+        """Whether the start, the flushed offset or the high watermark differs from `saved`, or a file waits for a save.
+
+        It costs far less than `describe`. A fact that changes without these, such as `cleaned_until`, needs its own save.
+        """
         state = self.appender
         return (
             state.high_watermark != saved.high_watermark
