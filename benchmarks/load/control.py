@@ -40,9 +40,13 @@ class Control(ExitStack):
     def create(self, topic: str, partitions: int, configs: Mapping[str, str]) -> Leaders:
         """Create a topic with a replica on every broker. Return when all leaders serve it; they lead equal shares."""
         count = len(self._ports)
-        body = pack(">i", 1) + text(topic) + pack(">ihi", -1, -1, partitions)
-        for index in range(partitions):
-            body += pack(f">ii{count}i", index, count, *((index + step) % count + 1 for step in range(count)))
+        body = pack(">i", 1) + text(topic)
+        if count == 1:
+            body += pack(">ihi", partitions, 1, 0)  # a request cannot list the replicas of 10,000 partitions
+        else:
+            body += pack(">ihi", -1, -1, partitions)
+            for index in range(partitions):
+                body += pack(f">ii{count}i", index, count, *((index + step) % count + 1 for step in range(count)))
         body += pack(">i", len(configs)) + b"".join(text(key) + text(value) for key, value in configs.items())
         _retry(lambda: self._change_topic(19, 2, topic, body + pack(">ib", TIMEOUT_S * 1_000, 0)))
         leaders = {port: range(at, partitions, count) for at, port in enumerate(self._ports[:partitions])}
