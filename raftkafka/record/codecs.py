@@ -24,6 +24,7 @@ from struct import Struct
 from typing import Any, Final
 
 from raftkafka.model.errors import CorruptionError
+from raftkafka.record import lz4_frames
 
 Packed = bytes | bytearray | memoryview
 Between = Callable[[], None] | None
@@ -44,20 +45,9 @@ _XERIAL_HEADER: Final = _XERIAL_MAGIC + b"\0\0\0\1\0\0\0\1"  # version 1, readab
 _XERIAL_CHUNK_BYTES: Final = 32 << 10
 _XERIAL_TIGHT_CHUNK_BYTES: Final = 1 << 20
 
-_LZ4_HEADER: Final = b"\x04\x22\x4d\x18\x60\x40\x82"  # magic, independent blocks, 64 KiB blocks, descriptor checksum
-_LZ4_BLOCK_BYTES: Final = 64 << 10
-_LZ4_TIGHT_HEADER: Final = b"\x04\x22\x4d\x18\x60\x70\x73"  # the same with blocks of 4 MiB
+_LZ4_TIGHT_HEADER: Final = b"\x04\x22\x4d\x18\x60\x70\x73"  # as the usual one, with blocks of 4 MiB
 _LZ4_TIGHT_BLOCK_BYTES: Final = 4 << 20
 _LZ4_TIGHT_OPTIONS: Final = {"mode": "high_compression", "compression": 12}
-_LZ4_SHORT_BYTES: Final = 256
-"""As `_SNAPPY_SHORT_BYTES`, for blocks."""
-_LZ4_PLAIN: Final = 1 << 31  # the bit of a block that is not compressed
-_LZ4_END: Final = b"\0\0\0\0"
-# Bits of the byte after the magic:
-_LZ4_INDEPENDENT: Final = 0x20
-_LZ4_BLOCK_CHECKSUMS: Final = 0x10
-_LZ4_CONTENT_SIZE: Final = 0x08
-_LZ4_CONTENT_CHECKSUM: Final = 0x04
 
 _ZSTD_LEVEL: Final = 3
 _ZSTD_TIGHT_LEVEL: Final = 19  # higher levels need more memory in each reader
@@ -183,34 +173,16 @@ def _snappy_chunks(packed: Packed, between: Between) -> Iterator[Packed]:
 
 
 def lz4_compress(plain: Packed, tight: bool = False) -> bytes:
-    out = [_LZ4_TIGHT_HEADER if tight else _LZ4_HEADER]
+    out = [_LZ4_TIGHT_HEADER if tight else lz4_frames.HEADER]
     options = _LZ4_TIGHT_OPTIONS if tight else {}
-    for block in _slices(plain, _LZ4_TIGHT_BLOCK_BYTES if tight else _LZ4_BLOCK_BYTES):
+    for block in _slices(plain, _LZ4_TIGHT_BLOCK_BYTES if tight else lz4_frames.BLOCK_BYTES):
         packed = bytes(_cramjam().lz4.compress_block(block, store_size=False, **options))
         if len(packed) < len(block):
             out += (_LITTLE.pack(len(packed)), packed)
         else:
-            out += (_LITTLE.pack(len(block) | _LZ4_PLAIN), bytes(block))
-    out.append(_LZ4_END)
+            out += (_LITTLE.pack(len(block) | lz4_frames.PLAIN), bytes(block))
+    out.append(lz4_frames.END)
     return b"".join(out)
-
-
-def is_one_lz4_frame(packed: Packed, between: Between = None) -> bool:
-    """Whether `packed` is exactly one frame of independent blocks. The Java client can read nothing else."""
-    at, end = len(_LZ4_HEADER), len(packed)
-    if end < at or packed[:4] != _LZ4_HEADER[:4] or not (flags := packed[4]) & _LZ4_INDEPENDENT:
-        return False
-    at += 8 if flags & _LZ4_CONTENT_SIZE else 0
-    size = _LZ4_SHORT_BYTES
-    while at + 4 <= end:
-        (word,) = _LITTLE.unpack_from(packed, at)
-        if not word:
-            return end == at + (8 if flags & _LZ4_CONTENT_CHECKSUM else 4)
-        if size < _LZ4_SHORT_BYTES and between is not None:
-            between()
-        size = word & ~_LZ4_PLAIN
-        at += size + (8 if flags & _LZ4_BLOCK_CHECKSUMS else 4)
-    return False
 
 
 def zstd_compress(plain: Packed, tight: bool = False) -> bytes:
@@ -220,8 +192,10 @@ def zstd_compress(plain: Packed, tight: bool = False) -> bytes:
 def stream_into(name: str, packed: Packed, out: memoryview) -> int:
     """Decompress "lz4" or "zstd" into `out` and return the size. Raises CorruptionError, UnfoldsTooFarError."""
     cramjam = _cramjam()
+    if name == "lz4" and (size := lz4_frames.only_block_into(packed, out, cramjam)):
+        return size
     try:
-        size: int = getattr(cramjam, name).decompress_into(packed, out)
+        size = getattr(cramjam, name).decompress_into(packed, out)
     except cramjam.DecompressionError as failure:
         # cramjam raises the same exception for a full buffer and for bad input. A test checks this message.
         if "write whole buffer" in str(failure):
@@ -232,7 +206,7 @@ def stream_into(name: str, packed: Packed, out: memoryview) -> int:
 
 def stream_decompress(name: str, packed: Packed, max_bytes: int) -> bytes:
     """Like `stream_into`, with a buffer that grows up to `max_bytes`, because the output size is not known in advance."""
-    room = min(max_bytes, max(_LZ4_BLOCK_BYTES, _FIRST_ROOM * len(packed)))
+    room = min(max_bytes, max(lz4_frames.BLOCK_BYTES, _FIRST_ROOM * len(packed)))
     while True:
         out = memoryview(bytearray(room))
         try:

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 
 from raftkafka.model.encoding.kafka_types import Reader
 from raftkafka.model.errors import ApiError, CorruptionError, ProtocolError
+from raftkafka.record import lz4_frames
 from raftkafka.record.assembling import Batch, batch_of, blank_header, encode_field, encode_record
 from raftkafka.record.codecs import Between
 from raftkafka.record.compression import decompress
@@ -28,8 +29,6 @@ from raftkafka.record.header import (
 
 _MAGIC_AT: Final = 16
 """The same position in all formats."""
-_LZ4_START: Final = bytes.fromhex("04224d18604082")
-"""The frame header that Kafka's clients write, with the correct checksum in its last byte. Format 0 has a wrong one (KIP-57)."""
 
 
 class _Message(NamedTuple):
@@ -85,8 +84,9 @@ def _converted(entry: bytes, between: Between) -> Batch:
     messages = [outer]
     if codec := outer.attributes & COMPRESSION_MASK:
         packed = outer.value or b""
-        if codec == LZ4 and packed.startswith(_LZ4_START[:-1]):
-            packed = _LZ4_START + packed[len(_LZ4_START) :]
+        if codec == LZ4 and packed.startswith(lz4_frames.HEADER[:-1]):
+            # In format 0, the checksum in the header's last byte is wrong (KIP-57).
+            packed = lz4_frames.HEADER + packed[len(lz4_frames.HEADER) :]
         messages = [_message(each) for each in _entries(decompress(codec, packed, between=between))]
         if not messages:
             raise CorruptionError(f"the compressed message at offset {outer.offset} is empty")

@@ -1,6 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
+from raftkafka.record cimport lz4_frames
 from raftkafka.record.batch_cursor cimport BatchCursor
 from raftkafka.record.scanning cimport Scan
 

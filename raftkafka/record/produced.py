@@ -7,9 +7,8 @@ timestamp of its records.
 from typing import Final, Protocol
 
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
-from raftkafka.record import header, scanning
+from raftkafka.record import header, lz4_frames, scanning
 from raftkafka.record.batch_cursor import BATCH_BYTES_MAX, BatchCursor
-from raftkafka.record.codecs import is_one_lz4_frame
 from raftkafka.record.compression import UNFOLDED_BYTES_MAX, Workspace
 from raftkafka.record.corrections import UnusableBatchError, corrected
 from raftkafka.record.due_times import check_due_times
@@ -174,7 +173,7 @@ class BatchCheck:
         """`unfolded_bytes` counts the decompressed bytes of the batches before this one."""
         codec = batch.attributes & _COMPRESSION_MASK
         packed = batch.view[batch.at + _HEADER_BYTES : batch.at + batch.size]
-        if codec == _LZ4 and not is_one_lz4_frame(packed, workspace.between):
+        if codec == _LZ4 and not lz4_frames.is_one_frame(packed, workspace.between):
             text = "lz4: the records are not one frame of independent blocks"
             raise UnusableBatchError(ErrorCode.CORRUPT_MESSAGE, text)
         is_kept = not self._needs_keys and (self.codec < 0 or self.codec == codec)

@@ -51,6 +51,7 @@ SOURCES = (
     "raftkafka.record.kept",
     "raftkafka.record.key_map",
     "raftkafka.record.layout",
+    "raftkafka.record.lz4_frames",
     "raftkafka.record.outline",
     "raftkafka.record.produce_table",
     "raftkafka.record.produced",

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from raftkafka.record import codecs
 from raftkafka.record.compression import decompress
 from raftkafka.record.header import LZ4, SNAPPY
+from raftkafka.record.lz4_frames import is_one_frame
 from raftkafka.record.packed import DECLINED, FULL, unfold_into
 from tests.support.example_counts import examples
 
@@ -75,4 +76,4 @@ def test_damaged_bytes_are_read_only_as_decompress_reads_them(plain, writer, see
         section[at : at + chance.choice([0, 1, 1, 1, 1, 99])] = chance.randbytes(chance.choice([0, 1, 1, 1]))
         if (found := unfolded(codec, section, 1 << 14)) not in (FULL, DECLINED):
             assert decompress(codec, bytes(section)) == found
-            assert codec != LZ4 or codecs.is_one_lz4_frame(section)
+            assert codec != LZ4 or is_one_frame(section)

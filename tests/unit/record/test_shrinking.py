@@ -9,9 +9,9 @@ import cramjam
 import pytest
 
 from raftkafka.record.build import encode_values
-from raftkafka.record.codecs import is_one_lz4_frame
 from raftkafka.record.header import GZIP, HEADER_BYTES, LZ4, NO_COMPRESSION, SNAPPY, ZSTD, read_header
 from raftkafka.record.iterate import decode_records
+from raftkafka.record.lz4_frames import is_one_frame
 from raftkafka.record.shrinking import smaller_batches
 
 WORDS = [Random(each).randbytes(4).hex().encode() for each in range(200)]
@@ -52,4 +52,4 @@ def test_the_last_form_is_as_small_as_the_best_of_its_writer(codec, value):
     last = [batch, *smaller_batches(batch, codec)][-1]
     assert len(last) - HEADER_BYTES <= len(BEST[codec](bytes(batch[HEADER_BYTES:]))) + FRAMING_BYTES
     assert [each.value for each in decode_records(last, 0)] == [value]
-    assert read_header(last).compression != LZ4 or is_one_lz4_frame(last[HEADER_BYTES:])
+    assert read_header(last).compression != LZ4 or is_one_frame(last[HEADER_BYTES:])
