@@ -192,10 +192,10 @@ def zstd_compress(plain: Packed, tight: bool = False) -> bytes:
 def stream_into(name: str, packed: Packed, out: memoryview) -> int:
     """Decompress "lz4" or "zstd" into `out` and return the size. Raises CorruptionError, UnfoldsTooFarError."""
     cramjam = _cramjam()
-    if name == "lz4" and (size := lz4_frames.only_block_into(packed, out, cramjam)):
-        return size
+    if name == "lz4" and (block_size := lz4_frames.only_block_into(packed, out, cramjam)):
+        return block_size
     try:
-        size = getattr(cramjam, name).decompress_into(packed, out)
+        size: int = getattr(cramjam, name).decompress_into(packed, out)
     except cramjam.DecompressionError as failure:
         # cramjam raises the same exception for a full buffer and for bad input. A test checks this message.
         if "write whole buffer" in str(failure):
