@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Final
 
 from raftkafka.broker.jobs import background, runner
@@ -18,9 +19,15 @@ from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, PartitionState
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
+from raftkafka.model.ids import NO_NODE, NodeId, TopicId, TopicIdPartition
 
-_RECENT_MAX: Final = 1_024
+
+def _place_of(key: str, topic_id: TopicId, partitions: int) -> TopicIdPartition:
+    return TopicIdPartition(topic_id, partition_of(key, partitions))
+
+
+_recent_place_of: Final = lru_cache(1_024)(_place_of)
+"""Each write of a busy group asks several times, and the hash takes a step for each character."""
 _RECENT_CHARS_MAX: Final = 255
 
 
@@ -39,9 +46,6 @@ class InternalTopic:
         self._creating: asyncio.Task[None] | None = None
         self._problems = node_problems()
         self._problem_key = ProblemKey(TaskKind.INTERNAL_TOPIC, self.name)
-        self._recent: dict[str, TopicIdPartition] = {}
-        """Each write of a busy group asks for its partition, and the hash takes a step for each character."""
-        self._recent_image = store.image
         store.subscribe(self._on_change)
 
     @property
@@ -50,15 +54,11 @@ class InternalTopic:
 
     def partition_of(self, key: str) -> TopicIdPartition | None:
         """Where the records of `key` belong; None while there is no such topic."""
-        image = self._store.image
-        if image is not self._recent_image or len(self._recent) >= _RECENT_MAX:
-            self._recent, self._recent_image = {}, image
-        place = self._recent.get(key)
-        if place is None and (topic := image.topic_by_name(self.name)) is not None:
-            place = TopicIdPartition(topic.topic_id, partition_of(key, len(topic.partitions)))
-            if len(key) <= _RECENT_CHARS_MAX:
-                self._recent[key] = place
-        return place
+        topic = self._store.image.topic_by_name(self.name)
+        if topic is None:
+            return None
+        place_of = _recent_place_of if len(key) <= _RECENT_CHARS_MAX else _place_of
+        return place_of(key, topic.topic_id, len(topic.partitions))
 
     def count_led_by(self, node_id: NodeId) -> int:
         """How many partitions the image assigns to this leader. Each needs a loaded shard for a complete listing."""
@@ -97,7 +97,6 @@ class InternalTopic:
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         """Any broker may create the topic."""
-        self._recent, self._recent_image = {}, image  # so that no old image stays in memory
         if self.name in image.topic_ids:
             self._problems.solve(self._problem_key)
 
