@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from importlib.resources import files
 from pathlib import Path
 from typing import Final
@@ -24,9 +25,16 @@ def relative(path: Path) -> str:
     return str(path.relative_to(STATIC))
 
 
+def texts_of(language: str) -> str:
+    """The lines of one language, from the files of all areas."""
+    areas = "".join(path.read_text(encoding="utf-8") for path in SCRIPTS if path.parent.name == "i18n")
+    return "".join(re.findall(rf"^export const {language} = {{\n(.*?)^}};", areas, re.MULTILINE | re.DOTALL))
+
+
 def keys_of(language: str) -> set[str]:
-    text = (STATIC / "js" / "i18n" / f"{language}.js").read_text(encoding="utf-8")
-    return set(re.findall(r'^  "([^"]+)":', text, re.MULTILINE))
+    keys = re.findall(r'^  "([^"]+)":', texts_of(language), re.MULTILINE)
+    assert [key for key, count in Counter(keys).items() if count > 1] == [], "one area would replace another's text"
+    return set(keys)
 
 
 def test_no_module_makes_markup_of_strings() -> None:
@@ -111,7 +119,7 @@ def test_every_risk_and_remedy_has_a_text() -> None:
 
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_remedies_link_to_runbooks_that_the_node_serves(language: str) -> None:
-    text = (STATIC / "js" / "i18n" / f"{language}.js").read_text(encoding="utf-8")
+    text = texts_of(language)
     links = {key: re.findall(r"\[([a-z\d-]+)\]", words) for key, words in re.findall(r'"([^"]+)": (.*)', text)}
     served = {name.removesuffix(".md") for name in runbooks()}
     assert {name for names in links.values() for name in names} <= served
@@ -122,7 +130,7 @@ def test_remedies_link_to_runbooks_that_the_node_serves(language: str) -> None:
 
 
 def test_korean_has_the_words_of_kafka_users() -> None:
-    text = (STATIC / "js" / "i18n" / "ko.js").read_text(encoding="utf-8")
+    text = texts_of("ko")
     words = dict(re.findall(r'^  "([^"]+)": "([^"]*)",$', text, re.MULTILINE))
     terms = ("rack", "lag", "partition", "offset", "nav.groups", "broker", "replicas", "leader")
     assert [words[each] for each in terms] == [
