@@ -24,4 +24,5 @@ class Served:
             await answer(scope, receive, send)
 
     async def stop(self) -> None:
+        await self._api.stop()
         await self._callers.stop()

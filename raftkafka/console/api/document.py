@@ -7,6 +7,7 @@ from http import HTTPStatus
 from typing import Any, Final
 
 from raftkafka import __version__
+from raftkafka.console.api.repeats import HEADER, KEY_CHARACTERS_MAX
 from raftkafka.console.api.routes import NAME, PATH_PARAMETERS, STAND_IN, EventStream, Route
 from raftkafka.console.api.schema import members, schema
 
@@ -26,6 +27,13 @@ _ALWAYS: Final = {
     HTTPStatus.GATEWAY_TIMEOUT: "the request timed out; the outcome of a change is unknown",
 }
 _OF_CHANGES: Final = {HTTPStatus.UNSUPPORTED_MEDIA_TYPE: "the content type has to be application/json"}
+_IDEMPOTENCY_KEY: Final = {
+    "name": HEADER,
+    "in": "header",
+    "required": False,
+    "description": "a random text. If this node has had the request with it since its start, it repeats that answer",
+    "schema": {"type": "string", "minLength": 1, "maxLength": KEY_CHARACTERS_MAX},
+}
 _ERROR: Final = {
     "type": "object",
     "properties": {
@@ -111,7 +119,7 @@ def _parameters(route: Route, components: dict[str, Any]) -> Sequence[dict[str, 
         says = f"the {named}, if the path has `{STAND_IN}` in its place. A path cannot carry the names `.` and `..`"
         kind = schema(PATH_PARAMETERS[named], components)
         in_query.append({"name": NAME, "in": "query", "required": False, "description": says, "schema": kind})
-    return [*in_path, *in_query]
+    return [*in_path, *in_query, *([_IDEMPOTENCY_KEY] if route.takes_idempotency_key else [])]
 
 
 def _answer(route: Route, components: dict[str, Any]) -> dict[str, Any]:

@@ -90,6 +90,11 @@ class Route:
         return tuple(re.findall(r"{(\w+)}", self.path))
 
     @property
+    def takes_idempotency_key(self) -> bool:
+        """Not the login: anybody may send that, and could displace the answers that are kept for others."""
+        return self.method != "GET" and self.path not in {"/login", "/logout"}
+
+    @property
     def text_name(self) -> str | None:
         """The path parameter that is not a number. A route has at most one."""
         return next((each for each in self.names if get_args(PATH_PARAMETERS[each])[0] is str), None)

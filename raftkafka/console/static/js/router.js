@@ -2,7 +2,7 @@
 // Pages import the router, so it imports no page: app.js passes it the table of routes.
 
 import { h, put } from "./dom.js";
-import { isDenied, queryString } from "./api.js";
+import { forgetUnanswered, isDenied, queryString } from "./api.js";
 import { t } from "./i18n/texts.js";
 import { problem } from "./components/notice.js";
 
@@ -31,11 +31,14 @@ export const remember = (query) => history.replaceState(null, "", `#${current()}
 /** As `remember`, but keeps the rest of the query. */
 export const rememberAlso = (query) => remember({ ...parse(location.hash).query, ...query });
 
+/** The query that the address has now. */
+export const remembered = () => parse(location.hash).query;
+
 export const current = () => parse(location.hash).path;
 
 function parse(hash) {
-  const [path, query = ""] = (hash.replace(/^#/, "") || "/").split("?", 2);
-  return { path, query: Object.fromEntries(new URLSearchParams(query)) };
+  const [path, ...query] = (hash.replace(/^#/, "") || "/").split("?");
+  return { path, query: Object.fromEntries(new URLSearchParams(query.join("?"))) };
 }
 
 function match(path) {
@@ -64,6 +67,7 @@ function decoded(part) {
 
 async function show() {
   leaving.abort();
+  forgetUnanswered();
   leaving = new AbortController();
   const { signal } = leaving;
   for (const dialog of document.querySelectorAll("dialog[open]")) dialog.close(); // it belongs to the previous page

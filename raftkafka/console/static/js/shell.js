@@ -4,9 +4,9 @@ import { h, icon, put } from "./dom.js";
 import { language, t } from "./i18n/texts.js";
 import { nextTheme, setLanguage, theme } from "./switches.js";
 import { isLive, on } from "./events.js";
-import { post, session } from "./api.js";
+import { ask, session } from "./api.js";
 import { reopen } from "./router.js";
-import { say, sayProblem } from "./components/notice.js";
+import { say, sayProblem, words } from "./components/notice.js";
 import { showKeys } from "./keyboard.js";
 
 const NAV = [
@@ -28,7 +28,7 @@ export function drawShell() {
   const nav = h("nav.nav", { id: "nav", "aria-label": t("nav.label") }, NAV.map(([heading, entries]) => [
     h("h2", {}, t(heading)),
     entries.map(([name, path]) => h("a", { href: `#${path}`, "data-entry": name }, icon(name), t(`nav.${name}`))),
-  ]), h("div.nav-foot", {}, session.version === null ? null : t("nav.foot", { version: session.version, node: session.node_id })));
+  ]), h("div.nav-foot", {}, session.login_required && session.user !== null ? h("p", {}, t("logged_in", { user: session.user })) : null, session.version === null ? null : t("nav.foot", { version: session.version, node: session.node_id })));
   const toggle = h("button.button.quiet.icon.nav-toggle", { "aria-label": t("nav.label"), "aria-controls": "nav", "aria-expanded": "false", onclick: () => open(!nav.classList.contains("open")) }, icon("menu"));
   function open(wanted) {
     nav.classList.toggle("open", wanted);
@@ -47,10 +47,10 @@ export function drawShell() {
     h("a.brand", { href: "#/" }, h("img", { src: "icon.svg", alt: "", width: "22", height: "22" }), "raftkafka"),
     h("div.whereabouts", {}, h("span.cluster-id.mono", { title: session.cluster_id ?? "" }, session.cluster_id ?? ""), link),
     h("span.spacer"),
-    session.login_required && session.user !== null ? h("button.button.quiet", { onclick: logout }, t("logout")) : null,
+    session.login_required && session.user !== null ? [h("span.user", { title: t("logged_in", { user: session.user }) }, session.user), h("button.button.quiet", { onclick: logout }, t("logout"))] : null,
     h("button.button.quiet", { id: "language", lang: language() === "en" ? "ko" : "en", onclick: switchLanguage }, language() === "en" ? "한국어" : "English"),
     themeButton(),
-    h("button.button.quiet.icon", { "aria-label": t("keys.title"), title: `${t("keys.title")} (?)`, onclick: showKeys }, icon("help")));
+    h("button.button.quiet.icon.keys", { "aria-label": t("keys.title"), title: `${t("keys.title")} (?)`, onclick: showKeys }, icon("help")));
   put(document.getElementById("app"), h("a.skip", { href: "#main", onclick: skip }, t("skip")), bar, nav, main);
   showLink(link, isLive());
   on("link", (live) => showLink(link, live), changing.signal);
@@ -105,6 +105,10 @@ export function watchLink() {
 }
 
 async function logout() {
-  await post("/logout");
-  location.reload();
+  try {
+    await ask("/logout");
+    location.reload();
+  } catch (error) {
+    sayProblem(t("logout.failed", { why: words(error).text }), { key: "logout", stays: true });
+  }
 }

@@ -1,5 +1,6 @@
 // Modal dialogs on the browser's <dialog>: it traps the focus, closes on Esc, and gives the focus back.
 
+import { forgetUnanswered } from "../api.js";
 import { h, icon, put } from "../dom.js";
 import { problem, sayProblem } from "./notice.js";
 import { t } from "../i18n/texts.js";
@@ -28,6 +29,7 @@ export function openDialog({ title, body, actions = [], wide = false, closingSto
     actions.length ? h("footer", {}, cancel, submitters.toReversed()) : null);
   const dialog = h("dialog", { class: wide ? "wide" : "", "aria-label": title, oncancel: (event) => cancel.disabled && event.preventDefault(), onclose: () => {
     dialog.remove();
+    forgetUnanswered();
     onClose();
   } }, form);
 
@@ -59,15 +61,15 @@ export function openDialog({ title, body, actions = [], wide = false, closingSto
   return { dialog, close: () => dialog.close() };
 }
 
-/** Confirms a deletion: the button is enabled only after the user types the name. */
-export function confirmByName({ title, text, name, label, action, run, onClose }) {
+/** Confirms a deletion: the button is enabled only after the user types the name. `more` is shown below `text`. */
+export function confirmByName({ title, text, more = null, name, label, action, run, onClose }) {
   const input = h("input.input.mono", { id: "typed-name", autocomplete: "off", spellcheck: "false", oninput: () => {
     button.disabled = input.value !== name;
   } });
   const opened = openDialog({
     title,
     onClose,
-    body: [h("p", {}, text), h("div.field", {}, h("label", { for: "typed-name" }, label, " ", h("code", {}, name)), input)],
+    body: [h("p", {}, text), more, h("div.field", {}, h("label", { for: "typed-name" }, label, " ", h("code", {}, name)), input)],
     actions: [{ label: action, kind: "danger primary", run }],
   });
   const button = opened.dialog.querySelector("footer .primary");

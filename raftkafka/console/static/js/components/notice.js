@@ -11,10 +11,10 @@ const MOST = 4;
 /** Formats an error as its code followed by the node's message. */
 export function words(error) {
   if (typeof error === "string") return { code: null, text: error };
-  if (error.status === 0) return { code: null, text: t("unreachable") };
+  if (error.status === 0) return { code: null, text: t(error.mayBeDone ? "unanswered" : "unreachable") };
+  if (error.code === "NODE_RESTARTED") return { code: null, text: t("restarted") };
   if (isDenied(error)) return { code: error.code, text: t(`denied.${error.code.split("_")[0].toLowerCase()}`) };
-  if (error.code) return { code: error.code, text: error.message };
-  return { code: null, text: error.message };
+  return { code: error.code ?? null, text: error.mayBeDone ? t("may_be_done", { why: error.message }) : error.message };
 }
 
 /** A missing right is a note, not an alarm. */

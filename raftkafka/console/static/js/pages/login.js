@@ -1,7 +1,7 @@
 // Login by password or token. The browser stores only the cookie that the node sets.
 
 import { field } from "../components/parts.js";
-import { post, session } from "../api.js";
+import { ask, session } from "../api.js";
 import { h, put } from "../dom.js";
 import { problem } from "../components/notice.js";
 import { t } from "../i18n/texts.js";
@@ -17,7 +17,7 @@ export async function open({ root, query, title }) {
       event.preventDefault();
       put(line);
       try {
-        await post("/login", byToken ? { token: secret.input.value } : { user: user.input.value, password: secret.input.value });
+        await ask("/login", byToken ? { token: secret.input.value } : { user: user.input.value, password: secret.input.value });
         location.hash = `#${query.back?.startsWith("/") ? query.back : "/"}`;
         location.reload(); // a new session: everything starts again
       } catch (error) {
