@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
 from functools import partial
 from operator import attrgetter
-from typing import Annotated, Final
+from typing import Annotated, Final, Literal
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.config_values import ConfigValue, config_values
 from raftkafka.console.api.errors import unknown_topic
+from raftkafka.console.api.listing import ListQuery, Total
 from raftkafka.console.api.routes import Call, NoQuery, Routes
-from raftkafka.console.api.schema import Natural, Range, Says, Size
+from raftkafka.console.api.schema import Says
 from raftkafka.console.context import Context
 from raftkafka.console.sizes import figures_of, log_sizes
 from raftkafka.model.api.cluster import TopicMetadata
@@ -20,16 +23,16 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.model.schedules import HIDDEN_PREFIXES
-
-PAGE_MAX: Final = 1_000
+from raftkafka.model.slices import sliced
 
 
 @frozen
-class TopicsQuery:
-    search: Annotated[str, Size(0, 249), Says("a case-insensitive substring of the name")] = ""
-    offset: Natural = 0
-    limit: Annotated[int, Range(1, PAGE_MAX)] = 100
+class TopicsQuery(ListQuery):
+    sort: Literal["name", "partitions", "replication_factor", "health", "records", "size", "records_in", "bytes_in"] = (
+        "name"
+    )
     internal: Annotated[bool, Says("include internal topics")] = False
+    figures: Annotated[bool, Says("false leaves records and sizes null, and asks no other broker")] = True
 
 
 @frozen
@@ -61,7 +64,7 @@ class TopicSummary:
 
 @frozen
 class Topics:
-    total: int
+    total: Total
     topics: tuple[TopicSummary, ...]
 
 
@@ -98,16 +101,43 @@ class TopicDescription:
 ROUTES: Final = Routes()
 
 
-@ROUTES.add("GET", "/topics", "Topics by name, internal ones last")
+_OF_METADATA: Final[Mapping[str, Callable[[TopicMetadata], object]]] = {
+    "name": attrgetter("name"),
+    "partitions": lambda topic: len(topic.partitions),
+    "replication_factor": lambda topic: len(topic.partitions[0].replica_nodes),
+}
+_OF_SUMMARY: Final[Mapping[str, Callable[[TopicSummary], object]]] = {
+    "health": attrgetter("offline", "under_replicated"),
+    "records": attrgetter("records"),
+    "size": lambda topic: topic.size_bytes if topic.tiers is None else topic.tiers.total_bytes,
+    "records_in": attrgetter("records_in_per_s"),
+    "bytes_in": attrgetter("bytes_in_per_s"),
+}
+"""These orders need the figures of every topic, and not only of those on the page."""
+
+
+@ROUTES.add("GET", "/topics", "Topics, internal ones last")
 async def list_topics(call: Call[TopicsQuery, None]) -> Topics:
     context, query = call.context, call.query
-    context.throughput.look(partial(log_sizes, context))
+    if query.figures:
+        context.throughput.look(partial(log_sizes, context))
     topics = [each for each in await context.broker.topics(query.search) if query.internal or not each.is_internal]
-    page = topics[query.offset : query.offset + query.limit]
-    found, sizes, tiers = await figures_of(context, page)
+    if query.sort in _OF_METADATA:
+        ordered = await in_slices(query.ordered, topics, _OF_METADATA[query.sort])
+        page = await _summaries(call, query.page(sorted(ordered, key=attrgetter("is_internal"))))
+    else:
+        summaries = await in_slices(query.ordered, await _summaries(call, topics), _OF_SUMMARY[query.sort])
+        page = query.page(sorted(summaries, key=attrgetter("internal")))
+    return Topics(total=len(topics), topics=tuple(page))
 
-    async def summary(topic: TopicMetadata) -> TopicSummary:
-        names = [(each, TopicPartition(topic.name, each.partition)) for each in topic.partitions]
+
+async def _summaries(call: Call[TopicsQuery, None], topics: list[TopicMetadata]) -> list[TopicSummary]:
+    context = call.context
+    found, sizes, tiers = await figures_of(context, topics) if call.query.figures else ({}, {}, {})
+    under_replicated = {each.name: await _under_replicated(context, each) for each in topics}
+
+    def summary(topic: TopicMetadata) -> TopicSummary:
+        names = [(each, TopicPartition(topic.name, each.partition)) for each in sliced(topic.partitions)]
         size_bytes = _sum([sizes.get(each, {}).get(partition.leader_id) for partition, each in names])
         rate = context.throughput.by_topic.get(topic.name)
         return TopicSummary(
@@ -116,7 +146,7 @@ async def list_topics(call: Call[TopicsQuery, None]) -> Topics:
             internal=topic.is_internal,
             partitions=len(topic.partitions),
             replication_factor=len(topic.partitions[0].replica_nodes),
-            under_replicated=await _under_replicated(context, topic),
+            under_replicated=under_replicated[topic.name],
             offline=sum([each.leader_id == NO_NODE for each in topic.partitions]),
             records=_sum([found[each].latest - found[each].earliest if each in found else None for _, each in names]),
             size_bytes=size_bytes,
@@ -125,7 +155,7 @@ async def list_topics(call: Call[TopicsQuery, None]) -> Topics:
             bytes_in_per_s=None if rate is None or size_bytes is None else round(rate.bytes_per_s, 1),
         )
 
-    return Topics(total=len(topics), topics=tuple([await summary(topic) for topic in page]))
+    return await in_slices(lambda: [summary(each) for each in topics])
 
 
 async def _under_replicated(context: Context, topic: TopicMetadata) -> int:

@@ -6,7 +6,6 @@ import re
 import statistics
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
-from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
@@ -15,7 +14,7 @@ from tests.support.console.browser import Visitor
 from tests.support.waiting import eventually
 
 if TYPE_CHECKING:
-    from playwright.async_api import Locator, Route
+    from playwright.async_api import Route
 
 PAGES: Final = (
     "/",
@@ -191,9 +190,10 @@ _CUT_OFF: Final = """
 """Texts of table cells that do not fit."""
 
 
-async def in_sight(visitor: Visitor, element: Locator) -> bool:
-    box = await element.bounding_box()
-    return box is not None and box["x"] + box["width"] <= PHONE["width"]
+_OFF_SCREEN: Final = """
+() => [...document.querySelectorAll(".topbar .button, main :is(.cell, .button, [role=tab])")]
+  .filter((each) => each.getBoundingClientRect().right > innerWidth + 1).map((each) => each.textContent)
+"""
 
 
 async def test_a_phone_never_scrolls_sideways(visitor: Visitor) -> None:
@@ -207,14 +207,13 @@ async def test_a_phone_never_scrolls_sideways(visitor: Visitor) -> None:
         await visitor.open(path)
         assert not await visitor.scrolls_sideways(), path
         assert await visitor.page.evaluate(_CUT_OFF) == [], path
+        assert await visitor.page.evaluate(_OFF_SCREEN) == [], path
     await visitor.open("/")
     await visitor.screenshot("phone")
     await visitor.open("/topics")
-    health = visitor.page.get_by_role("columnheader", name="Health")
-    assert not await in_sight(visitor, health)
-    await visitor.page.get_by_role("grid", name="Topics").evaluate("grid => grid.scrollBy(1_000, 0)")
-    await eventually(lambda: in_sight(visitor, health), "the table scrolls")
-    await visitor.page.get_by_role("button", name="Pages").click()
+    await visitor.screenshot("phone-topics")
+    assert (await visitor.page.locator(".brand").bounding_box() or {})["height"] < 30, "the name stays on one line"
+    await visitor.page.get_by_role("button", name="Pages", exact=True).click()
     await visitor.page.get_by_role("link", name="Partition map").click()
     await visitor.shows("/map")
     await visitor.screenshot("phone-map")
@@ -243,38 +242,27 @@ async def test_a_lost_connection_is_said_and_its_return_too(visitor: Visitor) ->
     await visitor.shows("/topics/after-the-return")
 
 
-async def test_ten_thousand_topics_scroll_without_a_row_too_many(visitor: Visitor) -> None:
-    """The node's response is mocked: only the table is under test."""
-    topics = [
-        {"name": f"topic-{number:05d}", "id": "", "internal": False, "partitions": 3, "replication_factor": 3,
-         "under_replicated": 0, "offline": 0, "records": number} for number in range(10_000)
-    ]  # fmt: skip
+async def test_ten_thousand_partitions_scroll_without_a_row_too_many(visitor: Visitor) -> None:
+    """The node's response is enlarged: only the table is under test."""
+    await visitor.cluster.create_topic("ten-thousand")
 
     async def answer(route: Route) -> None:
-        query = parse_qs(urlsplit(route.request.url).query)
-        first, limit = int(query["offset"][0]), int(query["limit"][0])
-        await route.fulfill(json={"total": len(topics), "topics": topics[first : first + limit]})
+        topic = await (await route.fetch()).json()
+        partitions = [{**topic["partitions"][0], "partition": number} for number in range(10_000)]
+        await route.fulfill(json={**topic, "partitions": partitions})
 
-    await visitor.page.route("**/api/v1/topics?*", answer)
-    await visitor.open("/topics")
-    grid = visitor.page.get_by_role("grid", name="Topics")
-    slowest = await grid.evaluate(
-        """async (grid) => {
-            let slowest = 0;
-            for (let step = 0; step < 100; step += 1) {
-                grid.scrollTop = (grid.scrollHeight * step) / 100;
-                const began = performance.now();
-                grid.dispatchEvent(new Event("scroll"));
-                slowest = Math.max(slowest, performance.now() - began);
-                await new Promise(requestAnimationFrame);
-            }
-            return slowest;
-        }"""
-    )
-    print(f"the slowest of 100 jumps through 10,000 topics took {slowest:.1f} ms of script")
-    assert await grid.locator(".grid-row").count() < 100
-    await visitor.row("Topics", "topic-09900").wait_for()
+    await visitor.page.route("**/api/v1/topics/ten-thousand", answer)
+    await visitor.open("/topics/ten-thousand?tab=partitions")
+    grid = visitor.page.get_by_role("grid", name="Partitions")
+    await grid.evaluate("grid => grid.scrollTo(0, grid.scrollHeight * 0.99)")
+    await visitor.row("Partitions", "9900").wait_for()
+    await grid.evaluate("grid => grid.scrollBy(0, -100)")
+    await visitor.row("Partitions", "9894").wait_for()
+    keys = await grid.locator(".grid-body > .grid-row").evaluate_all("rows => rows.map(row => +row.dataset.key)")
+    assert keys == sorted(keys), "rows stand in the document as on the screen"
+    assert len(keys) < 100
     assert await grid.get_attribute("aria-rowcount") == "10001"
+    await visitor.page.unroute_all(behavior="ignoreErrors")
 
 
 async def test_the_first_paint_is_measured(visitor: Visitor, record_property: Callable[[str, object], None]) -> None:

@@ -14,6 +14,9 @@ const absent = (value) => value === null || value === undefined || Number.isNaN(
 
 export const number = (value) => (absent(value) ? "–" : formatter(Intl.NumberFormat, {}).format(value instanceof Number ? String(value) : value));
 
+/** The sum of figures. It is unknown if one of them is. */
+export const sum = (values) => (values.some(absent) ? null : values.reduce((total, each) => total + each, 0));
+
 /** 3 significant digits: 12, 1.23k, 45.6M. */
 export const short = (value) => {
   if (absent(value)) return "–";
@@ -60,7 +63,7 @@ export function time(ms, { zoned = false } = {}) {
   const at = new Date(Number(ms));
   const day = `${at.getFullYear()}-${padded(at.getMonth() + 1)}-${padded(at.getDate())}`;
   const hour = `${padded(at.getHours())}:${padded(at.getMinutes())}:${padded(at.getSeconds())}.${padded(at.getMilliseconds(), 3)}`;
-  return `${day} ${hour}${zoned ? offsetOf(at) : ""}`;
+  return zoned ? `${day}T${hour}${offsetOf(at)}` : `${day} ${hour}`;
 }
 
 function offsetOf(date) {
@@ -68,8 +71,17 @@ function offsetOf(date) {
   return `${minutes < 0 ? "-" : "+"}${padded(Math.floor(Math.abs(minutes) / 60))}:${padded(Math.abs(minutes) % 60)}`;
 }
 
-/** With its offset from UTC, for a time that people pass on: `rk backup restore --at` takes one without a zone as UTC. */
+/** For a time that people pass on, in an address or to `rk`: one word, with its offset from UTC. */
 export const zonedTime = (ms) => time(ms, { zoned: true });
+
+const ISO = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))? ?(Z|[+-]\d\d:\d\d)?$/i;
+
+/** The milliseconds of an ISO 8601 time, or NaN. A time without an offset is in the browser's zone. */
+export function parseTime(text) {
+  const [, day, hour = "00:00", offset = ""] = ISO.exec(text.trim()) ?? [];
+  const isDay = day !== undefined && new Date(day).getUTCDate() === Number(day.slice(-2)); // Date reads 30 February as March
+  return isDay ? Date.parse(`${day}T${hour}${offset.toUpperCase()}`) : NaN;
+}
 
 /** The browser's time zone, for the title of a column of times. */
 export const zone = () => formatter(Intl.DateTimeFormat, CLOCK).resolvedOptions().timeZone;
@@ -78,6 +90,7 @@ export const clock = (ms) => (isDate(ms) ? formatter(Intl.DateTimeFormat, CLOCK)
 
 /** Formats a duration in its two largest units. */
 export function duration(ms) {
+  if (absent(ms)) return "–";
   const s = Math.max(0, Math.round(ms / 1000));
   const parts = { d: Math.floor(s / 86_400), h: Math.floor(s / 3_600) % 24, min: Math.floor(s / 60) % 60, s: s % 60 };
   const names = Object.keys(parts);

@@ -180,9 +180,9 @@ function columns(state) {
   return [
     { name: "partition", title: t("partition.short"), right: true, width: "20px", show: (row) => String(row.partition) },
     { name: "offset", title: t("offset"), right: true, width: "52px", show: (row) => number(row.offset) },
-    { name: "time", title: `${t("time")} (${zone()})`, late: true, width: "160px", show: (row) => h("span.num", {}, time(row.timestamp_ms)) },
+    { name: "time", title: `${t("time")} (${zone()})`, width: "160px", show: (row) => h("span.num", {}, time(row.timestamp_ms)) },
     { name: "key", title: t("key"), mono: true, cut: true, width: "minmax(110px, 1fr)", show: (row) => preview(row.key, state.patterns.key) },
     { name: "value", title: t("value"), mono: true, cut: true, width: "minmax(110px, 5fr)", show: (row) => [transactionPill(row), schemaLink(row.value?.decoded), preview(row.value, state.patterns.value)] },
-    { name: "headers", title: t("headers"), late: true, right: true, width: "56px", show: (row) => number(row.headers.length) },
+    { name: "headers", title: t("headers"), right: true, width: "56px", show: (row) => number(row.headers.length) },
   ];
 }

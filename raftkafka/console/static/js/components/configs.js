@@ -10,7 +10,7 @@ export function configColumns(edit = null) {
   return [
     { name: "name", title: t("name"), width: "minmax(150px, 1.4fr)", mono: true, show: (row) => row.name, sort: (row) => row.name },
     { name: "value", title: t("value"), width: "minmax(90px, 1.2fr)", mono: true, show: shown, sort: (row) => row.value ?? "" },
-    { name: "source", title: t("source"), late: true, width: "minmax(110px, .8fr)", show: (row) => sourceName(row), sort: (row) => row.source },
+    { name: "source", title: t("source"), width: "minmax(110px, .8fr)", show: (row) => sourceName(row), sort: (row) => row.source },
     ...(edit === null ? [] : [{ name: "edit", title: "", width: "72px", right: true, show: (row) => (row.read_only ? "" : h("button.button.small", { type: "button", "aria-label": t("configs.edit.one", { name: row.name }), onclick: () => edit(row) }, t("edit"))) }]),
   ];
 }

@@ -19,10 +19,10 @@ export function scheduledRecords(name, signal) {
   const shown = (row, part) => (row.is_read ? preview(row[part]) : h("span.muted", {}, t("schedule.unread")));
   const table = new Table({ label: t("schedule.records"), key: (row) => `${place(row)}-${row.offset}`, short: true, empty: t("schedule.none"), columns: [
     { name: "due", title: t("schedule.due"), width: "minmax(110px, 1.9fr)", show: (row) => (row.refusal === null ? time(row.due_ms) : h("span", { title: row.refusal }, pill(t("schedule.refused"), "bad"), " ", time(row.due_ms))), sort: (row) => row.due_ms },
-    { name: "partition", title: t("partition"), late: true, width: "minmax(80px, 1.1fr)", show: place, sort: place },
+    { name: "partition", title: t("partition"), width: "minmax(80px, 1.1fr)", show: place, sort: place },
     { name: "offset", title: t("offset"), right: true, width: "minmax(60px, 100px)", show: (row) => number(row.offset), sort: (row) => row.offset },
-    { name: "key", title: t("key"), late: true, mono: true, width: "minmax(70px, 0.8fr)", cut: true, show: (row) => shown(row, "key") },
-    { name: "value", title: t("value"), late: true, mono: true, width: "minmax(100px, 1.8fr)", cut: true, show: (row) => shown(row, "value") },
+    { name: "key", title: t("key"), mono: true, width: "minmax(70px, 0.8fr)", cut: true, show: (row) => shown(row, "key") },
+    { name: "value", title: t("value"), mono: true, width: "minmax(100px, 1.8fr)", cut: true, show: (row) => shown(row, "value") },
     { name: "cancel", title: "", right: true, width: "120px", show: (row) => button(t("schedule.cancel"), () => cancel(row, load), { kind: "small", "aria-label": t("schedule.cancel.of", { offset: number(row.offset), partition: place(row) }) }) },
   ] });
   const note = h("span");

@@ -21,9 +21,9 @@ export async function unfinishedRecords(base, signal) {
     { name: "partition", title: t("partition"), width: "minmax(80px, 1.2fr)", show: (row) => place(row.topic, row.partition), sort: (row) => place(row.topic, row.partition) },
     { name: "offsets", title: t("offsets"), width: "minmax(70px, 1.2fr)", show: (row) => [...new Set([row.first_offset, row.last_offset])].map((each) => number(each)).join(" – "), sort: (row) => row.first_offset },
     { name: "state", title: t("state"), width: "minmax(100px, 1.2fr)", show: (row) => pill(t(`share.state.${row.state}`), KINDS[row.state]), sort: (row) => row.state },
-    { name: "deliveries", title: t("share.deliveries"), late: true, right: true, width: "96px", show: (row) => number(row.delivery_count), sort: (row) => row.delivery_count },
-    { name: "member", title: t("member"), late: true, width: "minmax(100px, 1.4fr)", mono: true, show: (row) => row.member_id ?? "–", sort: (row) => row.member_id ?? "" },
-    { name: "due", title: t("share.due"), late: true, right: true, width: "96px", show: (row) => (row.due_in_ms === null ? "–" : t("share.seconds", { seconds: Math.ceil(row.due_in_ms / 1000) })), sort: (row) => row.due_in_ms ?? 0 },
+    { name: "deliveries", title: t("share.deliveries"), right: true, width: "96px", show: (row) => number(row.delivery_count), sort: (row) => row.delivery_count },
+    { name: "member", title: t("member"), width: "minmax(100px, 1.4fr)", mono: true, show: (row) => row.member_id ?? "–", sort: (row) => row.member_id ?? "" },
+    { name: "due", title: t("share.due"), right: true, width: "96px", show: (row) => (row.due_in_ms === null ? "–" : t("share.seconds", { seconds: Math.ceil(row.due_in_ms / 1000) })), sort: (row) => row.due_in_ms ?? 0 },
   ] });
   const note = h("span");
   const blocked = h("div");
@@ -60,12 +60,12 @@ function reason({ cause, error_type, error_text }) {
 
 export async function deadLetters(id, base, signal) {
   const table = new Table({ label: t("share.letters"), key: (row) => `${row.partition}-${row.offset}`, short: true, empty: t("share.letters.none"), columns: [
-    { name: "time", title: t("time"), late: true, width: "minmax(90px, 1fr)", show: (row) => time(row.timestamp_ms), sort: (row) => row.timestamp_ms },
+    { name: "time", title: t("time"), width: "minmax(90px, 1fr)", show: (row) => time(row.timestamp_ms), sort: (row) => row.timestamp_ms },
     { name: "source", title: t("partition"), width: "minmax(80px, 1fr)", show: (row) => place(row.source_topic, row.source_partition) },
     { name: "offset", title: t("offset"), right: true, width: "minmax(60px, 100px)", show: (row) => number(row.source_offset), sort: (row) => row.source_offset ?? -1 },
-    { name: "deliveries", title: t("share.deliveries"), late: true, right: true, width: "96px", show: (row) => number(row.delivery_count) },
+    { name: "deliveries", title: t("share.deliveries"), right: true, width: "96px", show: (row) => number(row.delivery_count) },
     { name: "cause", title: t("group.cause"), width: "minmax(100px, 2.4fr)", cut: true, show: reason },
-    { name: "value", title: t("value"), late: true, mono: true, width: "minmax(100px, 1.8fr)", cut: true, show: (row) => preview(row.value) },
+    { name: "value", title: t("value"), mono: true, width: "minmax(100px, 1.8fr)", cut: true, show: (row) => preview(row.value) },
   ] });
   const note = h("span");
   const action = button(t("redrive"), () => redrive(id, base, () => line.refresh()), { hidden: true });

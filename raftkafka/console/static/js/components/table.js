@@ -1,7 +1,8 @@
 // A table that renders only the visible rows, so that 10,000 rows scroll smoothly.
 //
 // Columns fit their content. If the page is too narrow for that, the widest columns wrap their text, and such rows grow.
-// On phones the table scrolls horizontally instead. An unchanged row keeps its element, and so its focus and typed input.
+// On phones a row's cells flow over several lines, each with its title.
+// An unchanged row keeps its element, and so its focus and typed input.
 // Keys follow the WAI-ARIA grid pattern: arrows, Home, End, Page Up and Page Down move, Enter opens, Space selects.
 
 import { ROW_PX, RowPositions, layOut } from "./table_sizes.js";
@@ -12,22 +13,21 @@ const SPARE_ROWS = 6;
 const PASSES_MAX = 3; // rows that grow can bring a scroll bar, which makes others wrap
 const REST_MS = 80; // rows that scroll past are not completed
 const SELECT_PX = 18;
-const FITTED_CUT_PX_MAX = 640;
 const CONTENT = new Range();
 const NARROW = matchMedia("(max-width: 640px)");
 
 /**
- * columns: [{name, title, show(row) -> Node or text, width, right, mono, sort(row), cut, late}].
+ * columns: [{name, title, show(row) -> Node or text, width, right, mono, sort(row), cut}].
  * `width`: the minimum width, "80px" or "minmax(80px, 2fr)".
- * `cut`: truncate long text with an ellipsis, except on phones, where the table scrolls anyway.
- * `late`: on phones, the column comes after the others.
+ * `cut`: truncate long text with an ellipsis. A row whose `sort` value is unknown (null) comes last in both directions.
  * key(row): a stable row id. onOpen(row): called on Enter or a click. `selects`: rows have a check box.
+ * onSort({name, down}): the caller sorts the rows, and the table shows them as given.
  * last(row): whether the row stays at the end in every sort order.
  * complete(row): fetches more fields of a row, once for each row object that stays in sight.
  */
 export class Table {
-  constructor({ label, columns, key, onOpen = null, selects = false, onSelect = () => {}, empty = t("table.empty"), sorted = null, short = false, last = () => false, complete = null }) {
-    Object.assign(this, { columns: NARROW.matches ? [...columns.filter(({ late }) => !late), ...columns.filter(({ late }) => late)] : columns, key, onOpen, selects, onSelect, empty, last, complete, completed: new WeakSet() });
+  constructor({ label, columns, key, onOpen = null, selects = false, onSelect = () => {}, empty = t("table.empty"), sorted = null, onSort = null, short = false, last = () => false, complete = null }) {
+    Object.assign(this, { columns, key, onOpen, onSort, selects, onSelect, empty, last, complete, completed: new WeakSet() });
     this.rows = [];
     this.given = [];
     this.sorted = sorted;
@@ -71,13 +71,13 @@ export class Table {
 
   /** Widens columns with clipped content. They never shrink, so that scrolling does not shift them. */
   #fit(passes = this.columns.length) {
-    if (!this.element.clientWidth) return;
+    if (!this.element.clientWidth || NARROW.matches) return;
     const rows = [this.head, ...this.body.children];
     const first = this.selects ? 1 : 0;
     let wider = false;
     this.columns.forEach(({ name, cut }, index) => {
-      const cells = (cut && !NARROW.matches ? [this.head] : rows).map((row) => row.children[index + first]).filter(Boolean);
-      const needed = Math.min(cut ? FITTED_CUT_PX_MAX : Infinity, Math.max(0, ...cells.filter(isClipped).map((cell) => cell.scrollWidth + 1)));
+      const cells = (cut ? [this.head] : rows).map((row) => row.children[index + first]).filter(Boolean);
+      const needed = Math.max(0, ...cells.filter(isClipped).map((cell) => cell.scrollWidth + 1));
       if (needed <= (this.fitted.get(name) ?? 0)) return;
       this.fitted.set(name, needed);
       wider = true;
@@ -91,7 +91,7 @@ export class Table {
     const columns = this.columns.map(({ name, width }) => ({ width, content: this.fitted.get(name) }));
     if (this.selects) columns.unshift({ width: `${SELECT_PX}px` });
     this.layout = layOut(columns, NARROW.matches || !this.element.clientWidth ? Infinity : this.element.clientWidth);
-    for (const each of [this.head, this.body]) each.style.setProperty("min-width", `${this.layout.least}px`);
+    for (const each of [this.head, this.body]) each.style.setProperty("min-width", `${NARROW.matches ? 0 : this.layout.least}px`);
     for (const row of [this.head, ...this.body.children]) this.#shape(row);
   }
 
@@ -125,14 +125,15 @@ export class Table {
     this.sorted = { name: column.name, down: again ? !this.sorted.down : Boolean(column.right) };
     this.#restyle();
     this.#sort();
+    this.onSort?.(this.sorted);
     this.head.querySelector(`[data-column="${column.name}"] button`).focus();
   }
 
   #sort() {
     const column = this.sorted && this.columns.find(({ name }) => name === this.sorted.name);
-    if (column) {
+    if (column && !this.onSort) {
       const sign = this.sorted.down ? -1 : 1;
-      this.rows = [...this.given].sort((one, other) => this.last(one) - this.last(other) || sign * compare(column.sort(one), column.sort(other)));
+      this.rows = [...this.given].sort((one, other) => this.last(one) - this.last(other) || compare(column.sort(one), column.sort(other), sign));
     } else this.rows = this.given;
     this.nothing.hidden = this.rows.length > 0;
     this.active = Math.max(0, Math.min(this.active, this.rows.length - 1));
@@ -157,10 +158,8 @@ export class Table {
     }
     for (const [key, { element }] of this.made) if (!wanted.has(key) || wanted.get(key).element !== element) element.remove();
     const lost = this.body.contains(document.activeElement) ? null : this.focusedKey;
-    for (const [key, { element }] of wanted) {
-      if (element.parentNode !== this.body) this.body.append(element);
-      if (lost !== null && lost !== undefined && key === lost) element.focus({ preventScroll: true });
-    }
+    arrange(this.body, [...wanted.values()].sort((one, other) => one.index - other.index).map(({ element }) => element));
+    wanted.get(lost)?.element.focus({ preventScroll: true });
     for (const each of [...this.body.children]) if (wanted.get(each.dataset.key)?.element !== each) each.remove();
     this.made = wanted;
     this.#fit();
@@ -193,7 +192,7 @@ export class Table {
     made.element.style.setProperty("top", `${this.positions.tops[index]}px`);
     made.element.setAttribute("aria-rowindex", String(index + 2));
     made.element.tabIndex = index === this.active ? 0 : -1;
-    wanted.set(key, made);
+    wanted.set(key, { ...made, index });
   }
 
   #make(row, key) {
@@ -206,7 +205,7 @@ export class Table {
       },
     }, mark && h("div.cell", { role: "gridcell" }, mark), this.columns.map((column) => {
       const content = cell(column, row);
-      return h("div.cell", { role: "gridcell", class: [column.right && "right", column.mono && "mono"].filter(Boolean).join(" "), title: typeof content === "string" ? content : undefined }, content);
+      return h("div.cell", { role: "gridcell", "data-title": column.title, class: [column.right && "right", column.mono && "mono", column.cut && "cut"].filter(Boolean).join(" "), title: typeof content === "string" ? content : undefined }, content);
     }));
     return this.#shape(element);
   }
@@ -279,7 +278,18 @@ function cell(column, row) {
   }
 }
 
-function compare(one, other) {
-  if (typeof one === "string" && typeof other === "string") return one.localeCompare(other, undefined, { numeric: true });
-  return (one ?? -Infinity) < (other ?? -Infinity) ? -1 : (one ?? -Infinity) > (other ?? -Infinity) ? 1 : 0;
+function compare(one, other, sign) {
+  const isUnknown = (value) => value === null || value === undefined;
+  if (isUnknown(one) || isUnknown(other)) return isUnknown(one) - isUnknown(other);
+  return sign * (typeof one === "string" && typeof other === "string" ? one.localeCompare(other, undefined, { numeric: true }) : (one > other) - (one < other));
+}
+
+/** Gives `parent` these children in this order, which screen readers and copied text follow. A focused child is never moved: it would lose the focus. */
+function arrange(parent, children) {
+  let next = null;
+  for (const child of children.toReversed()) {
+    if (child.contains(document.activeElement)) while (child.nextSibling !== next) child.before(child.nextSibling);
+    else if (child.parentNode !== parent || child.nextSibling !== next) parent.insertBefore(child, next);
+    next = child;
+  }
 }

@@ -43,8 +43,8 @@ function dirColumns() {
   return [
     { name: "path", title: t("path"), width: "minmax(120px, 2fr)", mono: true, show: (row) => row.path },
     { name: "used", title: t("used"), right: true, width: "90px", show: (row) => bytes(row.size_bytes) },
-    { name: "free", title: t("free"), late: true, right: true, width: "90px", show: (row) => bytes(row.free_bytes) },
-    { name: "share", title: t("share"), late: true, show: (row) => meter(row.size_bytes, whole(row), { label: t("share.of", { used: bytes(row.size_bytes), whole: bytes(whole(row)) }) }) },
+    { name: "free", title: t("free"), right: true, width: "90px", show: (row) => bytes(row.free_bytes) },
+    { name: "share", title: t("share"), show: (row) => meter(row.size_bytes, whole(row), { label: t("share.of", { used: bytes(row.size_bytes), whole: bytes(whole(row)) }) }) },
     { name: "error", title: t("state"), width: "minmax(60px, 1fr)", show: (row) => (row.error ? h("span.bad", { title: row.error }, row.error) : h("span.good", {}, t("fine"))) },
   ];
 }

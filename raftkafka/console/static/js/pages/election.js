@@ -64,6 +64,6 @@ function columns() {
     { name: "partition", title: t("partition"), right: true, width: "68px", show: (row) => number(row.partition), sort: (row) => row.partition },
     { name: "replicas", title: t("replicas"), width: "minmax(96px, 1fr)", show: replicas },
     { name: "preferred", title: t("preferred"), right: true, width: "84px", show: (row) => String(row.replicas[0]), sort: (row) => row.replicas[0] },
-    { name: "result", title: t("result"), late: true, width: "minmax(90px, 1.4fr)", show: (row) => (row.refused ? pill(words(row.refused), "bad") : "") },
+    { name: "result", title: t("result"), width: "minmax(90px, 1.4fr)", show: (row) => (row.refused ? pill(words(row.refused), "bad") : "") },
   ];
 }

@@ -96,8 +96,8 @@ function drawLag(box, drawn, samples, signal) {
 function memberColumns() {
   return [
     { name: "member", title: t("member"), width: "minmax(120px, 1.4fr)", mono: true, show: (row) => row.instance_id ?? row.member_id, sort: (row) => row.member_id },
-    { name: "client", title: t("client"), late: true, width: "minmax(90px, .8fr)", show: (row) => [row.client_id, row.software].filter(Boolean).join(" · ") || "–", sort: (row) => row.client_id },
-    { name: "host", title: t("host"), late: true, width: "minmax(90px, .7fr)", mono: true, show: (row) => row.host || "–", sort: (row) => row.host },
+    { name: "client", title: t("client"), width: "minmax(90px, .8fr)", show: (row) => [row.client_id, row.software].filter(Boolean).join(" · ") || "–", sort: (row) => row.client_id },
+    { name: "host", title: t("host"), width: "minmax(90px, .7fr)", mono: true, show: (row) => row.host || "–", sort: (row) => row.host },
     { name: "owns", title: t("owns"), width: "minmax(120px, 2.4fr)", show: (row) => listed(row.partitions) },
   ];
 }
@@ -105,9 +105,9 @@ function memberColumns() {
 /** Only in groups with the consumer protocol. */
 function progressColumns() {
   return [
-    { name: "target", title: t("group.target"), late: true, width: "minmax(100px, 1.6fr)", show: (row) => listed(row.target) },
-    { name: "epoch", title: t("group.epoch"), late: true, right: true, width: "72px", show: (row) => (row.epoch === LEFT_EPOCH ? t("group.left") : number(row.epoch)), sort: (row) => row.epoch ?? 0 },
-    { name: "protocol", title: t("protocol"), late: true, width: "90px", show: (row) => row.protocol, sort: (row) => row.protocol },
+    { name: "target", title: t("group.target"), width: "minmax(100px, 1.6fr)", show: (row) => listed(row.target) },
+    { name: "epoch", title: t("group.epoch"), right: true, width: "72px", show: (row) => (row.epoch === LEFT_EPOCH ? t("group.left") : number(row.epoch)), sort: (row) => row.epoch ?? 0 },
+    { name: "protocol", title: t("protocol"), width: "90px", show: (row) => row.protocol, sort: (row) => row.protocol },
   ];
 }
 
@@ -119,9 +119,9 @@ function holdupColumns(current) {
   return [
     { name: "member", title: t("member"), width: "minmax(100px, 1.4fr)", show: (row) => name(row.member_id), sort: (row) => row.member_id },
     { name: "partitions", title: t("group.holds"), width: "minmax(100px, 1.2fr)", show: (row) => listed(row.partitions) },
-    { name: "cause", title: t("group.cause"), late: true, width: "minmax(100px, 1.4fr)", show: (row) => t(`group.cause.${row.cause}`) },
+    { name: "cause", title: t("group.cause"), width: "minmax(100px, 1.4fr)", show: (row) => t(`group.cause.${row.cause}`) },
     { name: "waiting", title: t("group.waiting"), width: "minmax(100px, 1.4fr)", show: (row) => name(row.waiting_member_id) },
-    { name: "removal", title: t("group.removal"), late: true, width: "minmax(100px, 1fr)", show: (row) => (row.removal_time_ms === null ? "–" : time(row.removal_time_ms)) },
+    { name: "removal", title: t("group.removal"), width: "minmax(100px, 1fr)", show: (row) => (row.removal_time_ms === null ? "–" : time(row.removal_time_ms)) },
   ];
 }
 
@@ -138,8 +138,8 @@ function offsetColumns(shared) {
     { name: "topic", title: t("topic"), width: "minmax(100px, 1.6fr)", show: (row) => topicLink(row.topic), sort: (row) => row.topic },
     { name: "partition", title: t("partition"), right: true, width: "68px", show: (row) => number(row.partition), sort: (row) => row.partition },
     { name: "committed", title: t(shared ? "share.start" : "committed"), right: true, width: "minmax(70px, 110px)", show: (row) => number(row.committed), sort: (row) => row.committed ?? -1 },
-    { name: "latest", title: t("latest"), late: true, right: true, width: "minmax(70px, 110px)", show: (row) => number(row.latest), sort: (row) => row.latest },
+    { name: "latest", title: t("latest"), right: true, width: "minmax(70px, 110px)", show: (row) => number(row.latest), sort: (row) => row.latest },
     { name: "lag", title: t("lag"), right: true, width: "minmax(60px, 100px)", show: (row) => number(row.lag), sort: (row) => row.lag ?? -1 },
-    { name: "member", title: t("owner"), late: true, width: "minmax(100px, 1.2fr)", mono: true, show: (row) => row.member_id ?? "–", sort: (row) => row.member_id ?? "" },
+    { name: "member", title: t("owner"), width: "minmax(100px, 1.2fr)", mono: true, show: (row) => row.member_id ?? "–", sort: (row) => row.member_id ?? "" },
   ].filter(({ name }) => !shared || name !== "member");
 }

@@ -39,10 +39,10 @@ function columns() {
   return [
     { name: "id", title: t("group"), width: "minmax(120px, 2.4fr)", show: (row) => h("a", { href: groupPath(row.id) }, row.id), sort: (row) => row.id },
     { name: "state", title: t("state"), width: "minmax(84px, 140px)", show: (row) => groupState(row.state), sort: (row) => row.state },
-    { name: "type", title: t("group.type"), late: true, width: "100px", show: (row) => row.type, sort: (row) => row.type },
-    { name: "protocol", title: t("protocol"), late: true, width: "100px", show: (row) => row.protocol_type || "–", sort: (row) => row.protocol_type ?? "" },
-    { name: "coordinator", title: t("coordinator"), late: true, right: true, width: "96px", show: (row) => String(row.coordinator ?? "–"), sort: (row) => row.coordinator },
-    { name: "members", title: t("members"), late: true, right: true, width: "80px", show: (row) => number(row.members), sort: (row) => row.members },
+    { name: "type", title: t("group.type"), width: "100px", show: (row) => row.type, sort: (row) => row.type },
+    { name: "protocol", title: t("protocol"), width: "100px", show: (row) => row.protocol_type || "–", sort: (row) => row.protocol_type ?? "" },
+    { name: "coordinator", title: t("coordinator"), right: true, width: "96px", show: (row) => String(row.coordinator ?? "–"), sort: (row) => row.coordinator },
+    { name: "members", title: t("members"), right: true, width: "80px", show: (row) => number(row.members), sort: (row) => row.members },
     { name: "lag", title: t("lag"), right: true, width: "96px", show: (row) => number(row.total_lag), sort: (row) => row.total_lag ?? -1 },
   ];
 }

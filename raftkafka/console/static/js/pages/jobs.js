@@ -41,8 +41,8 @@ function columns() {
     { name: "state", title: t("state"), width: "110px", show: statePill },
     { name: "task", title: t("jobs.task"), width: "minmax(110px, 1fr)", show: (row) => row.task },
     { name: "arguments", title: t("jobs.arguments"), mono: true, width: "minmax(110px, 1fr)", show: (row) => row.arguments },
-    { name: "error", title: t("jobs.error"), late: true, width: "minmax(120px, 2fr)", show: (row) => row.error ?? "–" },
-    { name: "id", title: t("jobs.id"), late: true, mono: true, width: "minmax(120px, 1fr)", show: (row) => row.id },
+    { name: "error", title: t("jobs.error"), width: "minmax(120px, 2fr)", show: (row) => row.error ?? "–" },
+    { name: "id", title: t("jobs.id"), mono: true, width: "minmax(120px, 1fr)", show: (row) => row.id },
   ];
 }
 

@@ -97,8 +97,8 @@ function columns() {
   return [
     { name: "name", title: t("topic"), width: "minmax(100px, 1.5fr)", show: (row) => topicLink(row.name), sort: (row) => row.name },
     { name: "state", title: t("state"), width: "90px", show: (row) => statePill(row.state), sort: (row) => row.state },
-    { name: "partitions", title: t("partitions"), late: true, right: true, width: "80px", show: (row) => number(row.partitions), sort: (row) => row.partitions },
+    { name: "partitions", title: t("partitions"), right: true, width: "80px", show: (row) => number(row.partitions), sort: (row) => row.partitions },
     { name: "lag", title: t("lag"), right: true, width: "minmax(60px, 110px)", show: (row) => number(row.lag), sort: (row) => row.lag },
-    { name: "problem", title: t("links.problem"), late: true, width: "minmax(160px, 3fr)", show: (row) => (row.problem === null ? "" : h("span.bad", { title: row.problem }, row.problem)) },
+    { name: "problem", title: t("links.problem"), width: "minmax(160px, 3fr)", show: (row) => (row.problem === null ? "" : h("span.bad", { title: row.problem }, row.problem)) },
   ];
 }

@@ -24,9 +24,9 @@ function columns() {
   return [
     { name: "name", title: t("links.link"), width: "minmax(90px, 1fr)", show: (row) => h("a", { href: linkPath(row.name) }, row.name), sort: (row) => row.name },
     { name: "state", title: t("state"), width: "90px", show: (row) => statePill(row.state), sort: (row) => row.state },
-    { name: "source", title: t("links.source"), late: true, mono: true, width: "minmax(120px, 1fr)", show: (row) => row.source, sort: (row) => row.source },
-    { name: "topics", title: t("nav.topics"), late: true, right: true, width: "70px", show: (row) => number(row.topics), sort: (row) => row.topics },
+    { name: "source", title: t("links.source"), mono: true, width: "minmax(120px, 1fr)", show: (row) => row.source, sort: (row) => row.source },
+    { name: "topics", title: t("nav.topics"), right: true, width: "70px", show: (row) => number(row.topics), sort: (row) => row.topics },
     { name: "lag", title: t("lag"), right: true, width: "minmax(60px, 110px)", show: (row) => number(row.lag), sort: (row) => row.lag },
-    { name: "health", title: t("links.health"), late: true, width: "minmax(160px, 2fr)", show: (row) => h("span", { class: row.kind || "muted" }, row.text) },
+    { name: "health", title: t("links.health"), width: "minmax(160px, 2fr)", show: (row) => h("span", { class: row.kind || "muted" }, row.text) },
   ];
 }

@@ -98,6 +98,6 @@ function columns() {
     { name: "topic", title: t("topic"), width: "minmax(110px, 2fr)", show: (row) => topicLink(row.topic), sort: (row) => row.topic },
     { name: "partition", title: t("partition"), right: true, width: "70px", show: (row) => number(row.partition), sort: (row) => row.partition },
     { name: "replicas", title: t("replicas"), width: "minmax(96px, 1.4fr)", show: replicas, sort: (row) => row.replicas.length - row.isr.length },
-    { name: "preferred", title: t("preferred"), late: true, width: "90px", right: true, show: (row) => String(row.replicas[0]), sort: (row) => row.replicas[0] },
+    { name: "preferred", title: t("preferred"), width: "90px", right: true, show: (row) => String(row.replicas[0]), sort: (row) => row.replicas[0] },
   ];
 }

@@ -38,7 +38,7 @@ export async function open({ root, query, signal, title }) {
 
 /** The topic with the most records per second, else the one with the most records; null where all are empty. */
 async function busiest(signal) {
-  const ask = async () => (await allTopics({}, signal)).topics.filter(({ records }) => records !== 0);
+  const ask = async () => (await allTopics({ figures: true }, signal)).topics.filter(({ records }) => records !== 0);
   let topics = await ask();
   if (topics.length > 1 && topics.every((each) => each.records_in_per_s === null)) {
     await new Promise((done) => setTimeout(done, FIRST_RATES_MS));

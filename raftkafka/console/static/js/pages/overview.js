@@ -88,11 +88,11 @@ export function brokerColumns() {
   return [
     { name: "id", title: t("broker"), width: "56px", show: (row) => h("a", { href: `#/brokers/${row.id}` }, String(row.id)), sort: (row) => row.id },
     { name: "host", title: t("address"), width: "minmax(110px, 1.6fr)", mono: true, show: (row) => `${row.host}:${row.port}`, sort: (row) => row.host },
-    { name: "rack", title: t("rack"), late: true, width: "minmax(40px, .7fr)", show: (row) => row.rack ?? "–", sort: (row) => row.rack ?? "" },
+    { name: "rack", title: t("rack"), width: "minmax(40px, .7fr)", show: (row) => row.rack ?? "–", sort: (row) => row.rack ?? "" },
     { name: "state", title: t("state"), width: "86px", show: (row) => brokerState(row.state), sort: (row) => row.state },
     { name: "leaders", title: t("leaders"), right: true, width: "64px", show: (row) => number(row.leaders), sort: (row) => row.leaders },
-    { name: "replicas", title: t("replicas"), late: true, right: true, width: "72px", show: (row) => number(row.replicas), sort: (row) => row.replicas },
-    { name: "size", title: t("size"), late: true, right: true, width: "84px", show: (row) => bytes(row.size_bytes), sort: (row) => row.size_bytes },
+    { name: "replicas", title: t("replicas"), right: true, width: "72px", show: (row) => number(row.replicas), sort: (row) => row.replicas },
+    { name: "size", title: t("size"), right: true, width: "84px", show: (row) => bytes(row.size_bytes), sort: (row) => row.size_bytes },
   ];
 }
 

@@ -116,8 +116,8 @@ function runningColumns(cancel) {
     { name: "topic", title: t("topic"), width: "minmax(90px, 1.4fr)", show: (row) => topicLink(row.topic) },
     { name: "partition", title: t("partition.short"), right: true, width: "34px", show: (row) => number(row.partition) },
     { name: "adding", title: t("reassign.adding"), width: "minmax(60px, .8fr)", show: (row) => brokerIds(row.adding) },
-    { name: "removing", title: t("reassign.removing"), late: true, width: "minmax(60px, .8fr)", show: (row) => brokerIds(row.removing) },
-    { name: "progress", title: t("reassign.done"), late: true, width: "minmax(90px, 1.4fr)", show: progress },
+    { name: "removing", title: t("reassign.removing"), width: "minmax(60px, .8fr)", show: (row) => brokerIds(row.removing) },
+    { name: "progress", title: t("reassign.done"), width: "minmax(90px, 1.4fr)", show: progress },
     { name: "cancel", title: "", width: "78px", right: true, show: (row) => button(t("cancel"), () => cancel(row), { kind: "small", "aria-label": t("reassign.cancel.one", { name: `${row.topic}-${row.partition}` }) }) },
   ];
 }

@@ -55,7 +55,7 @@ function rightColumns(again) {
     { name: "operation", title: t("rights.operation"), width: "minmax(90px, 160px)", show: (row) => row.operation, sort: (row) => row.operation },
     { name: "type", title: t("rights.resource"), width: "minmax(80px, 150px)", show: typeOf, sort: typeOf },
     { name: "resource", title: t("name"), width: "minmax(100px, 2fr)", show: (row) => (row.pattern_type === "PREFIXED" ? (nameOf(row) ? `${nameOf(row)}…` : "*") : nameOf(row)), sort: nameOf },
-    { name: "host", title: t("rights.host"), late: true, width: "minmax(60px, 140px)", show: (row) => row.host, sort: (row) => row.host },
+    { name: "host", title: t("rights.host"), width: "minmax(60px, 140px)", show: (row) => row.host, sort: (row) => row.host },
     { name: "remove", title: "", width: "90px", show: (row) => button(t("remove"), () => removeRight(row, again), { kind: "small" }) },
   ];
 }

@@ -175,7 +175,7 @@ function columns() {
     { name: "partition", title: t("partition.short"), right: true, width: "30px", show: (row) => number(row.partition), sort: (row) => row.partition },
     { name: "leader", title: t("leader"), right: true, width: "62px", show: (row) => (isNode(row.leader) ? String(row.leader) : h("span.bad", {}, t("none"))), sort: (row) => row.leader },
     { name: "isr", title: t("isr"), width: "minmax(52px, .6fr)", show: (row) => row.isr.join(", "), sort: (row) => row.isr.length },
-    { name: "since", title: t("since"), late: true, width: "78px", right: true, show: (row) => (row.ago_ms === null ? "–" : duration(row.ago_ms)), sort: (row) => row.ago_ms },
-    { name: "why", title: t("why"), late: true, width: "minmax(170px, 2fr)", show: (row) => h("span", { title: causeText(row) }, causeText(row)) },
+    { name: "since", title: t("since"), width: "78px", right: true, show: (row) => (row.ago_ms === null ? "–" : duration(row.ago_ms)), sort: (row) => row.ago_ms },
+    { name: "why", title: t("why"), width: "minmax(170px, 2fr)", show: (row) => h("span", { title: causeText(row) }, causeText(row)) },
   ];
 }

@@ -116,12 +116,12 @@ function partitionColumns(topic) {
   return [
     { name: "partition", title: t("partition"), width: "64px", right: true, show: (row) => number(row.partition), sort: (row) => row.partition },
     { name: "replicas", title: t("replicas"), width: "minmax(96px, 1.2fr)", show: replicas, sort: (row) => row.replicas.length - row.isr.length },
-    { name: "leader", title: t("leader"), late: true, width: "60px", right: true, show: (row) => (isNode(row.leader) ? String(row.leader) : h("span.bad", {}, t("none"))), sort: (row) => row.leader },
-    { name: "epoch", title: t("epoch"), late: true, width: "60px", right: true, show: (row) => number(row.leader_epoch), sort: (row) => row.leader_epoch },
-    { name: "earliest", title: t("earliest"), late: true, right: true, show: (row) => number(row.earliest), sort: (row) => row.earliest },
+    { name: "leader", title: t("leader"), width: "60px", right: true, show: (row) => (isNode(row.leader) ? String(row.leader) : h("span.bad", {}, t("none"))), sort: (row) => row.leader },
+    { name: "epoch", title: t("epoch"), width: "60px", right: true, show: (row) => number(row.leader_epoch), sort: (row) => row.leader_epoch },
+    { name: "earliest", title: t("earliest"), right: true, show: (row) => number(row.earliest), sort: (row) => row.earliest },
     { name: "latest", title: t("latest"), right: true, show: (row) => number(row.latest), sort: (row) => row.latest },
-    { name: "size", title: t("size"), late: true, right: true, show: sizeCell, sort: sizeOf },
-    { name: "why", title: "", late: true, width: "64px", right: true, show: (row) => button(t("why"), () => showHistory(topic, row.partition), { kind: "small", "aria-label": t("why.of", { partition: row.partition }) }) },
+    { name: "size", title: t("size"), right: true, show: sizeCell, sort: sizeOf },
+    { name: "why", title: "", width: "64px", right: true, show: (row) => button(t("why"), () => showHistory(topic, row.partition), { kind: "small", "aria-label": t("why.of", { partition: row.partition }) }) },
   ];
 }
 

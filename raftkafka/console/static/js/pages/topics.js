@@ -1,81 +1,65 @@
 // All topics: search, create and bulk actions.
 
-import { button, card, check, field, filled, head, searchField, sizeCell, sizeOf, topicLink } from "../components/parts.js";
+import { button, check, field, filled, head, sizeCell, topicLink } from "../components/parts.js";
 import { get, post, segment } from "../api.js";
-import { go, remember } from "../router.js";
+import { go, rememberAlso } from "../router.js";
 import { h, put } from "../dom.js";
-import { Table } from "../components/table.js";
-import { keepFresh } from "../fresh.js";
 import { bytesRate, number, short } from "../format.js";
 import { openDialog } from "../components/dialog.js";
+import { pagedList } from "../components/list.js";
 import { say } from "../components/notice.js";
 import { t } from "../i18n/texts.js";
 
-const PAGE = 500;
-const MOST = 10_000; // beyond this, users have to search
+const PAGE = 1_000;
 const RATES_MS = 5_000; // as often as the node measures them
 const FIRST_RATES_MS = 1_500;
 
 export async function open({ root, query, signal, title }) {
   title(t("nav.topics"));
-  let search = query.search ?? "";
-  let internal = query.internal === "true";
-  const count = h("span");
+  const internal = check(t("topics.internal"), { checked: query.internal === "true", onchange: () => {
+    rememberAlso({ internal: internal.input.checked || null });
+    list.restart();
+  } });
   const chosen = h("div.bar");
   // Unlike /cluster, the partition map names the brokers to every user.
   const brokers = (await get("/partition-map", { limit: 1 }, signal)).brokers.length;
-  const table = new Table({
-    label: t("nav.topics"), key: (row) => row.name, columns: columns(brokers), selects: true, sorted: { name: "name", down: false }, last: (row) => row.internal, empty: t("topics.none"),
-    onOpen: (row) => go(`/topics/${segment(row.name)}`),
-    onSelect: (rows) => put(chosen, rows.length ? [h("span.small.muted", {}, t("selected", { count: rows.length })), ...bulk(rows.map(({ name }) => name))] : null),
+  const list = await pagedList(signal, {
+    title: t("nav.topics"), search: t("topics.search"), actions: [chosen, internal], fresh: { every_ms: RATES_MS },
+    load: (asked) => get("/topics", { ...asked, internal: internal.input.checked }, signal), rows: "topics",
+    table: {
+      key: (row) => row.name, columns: columns(brokers), selects: true, sorted: { name: "name", down: false }, empty: t("topics.none"),
+      onOpen: (row) => go(`/topics/${segment(row.name)}`),
+      onSelect: (rows) => put(chosen, rows.length ? [h("span.small.muted", {}, t("selected", { count: rows.length })), ...bulk(rows)] : null),
+    },
   });
-  const line = await keepFresh(signal, async () => {
-    const asked = search;
-    const found = await allTopics({ search, internal }, signal);
-    if (asked !== search) return; // the search text changed: a newer request is running
-    table.setRows(found.topics);
-    put(count, found.total > found.topics.length ? t("topics.first", { shown: number(found.topics.length), total: number(found.total) }) : t("topics.count", { count: found.total, total: number(found.total) }));
-  }, { every_ms: RATES_MS });
-  if (table.given.some((row) => row.records_in_per_s === null)) setTimeout(() => signal.aborted || line.refresh(), FIRST_RATES_MS);
-  const again = () => {
-    remember({ search, internal: internal || null });
-    line.refresh();
-  };
-  const searching = searchField(t("topics.search"), (text) => {
-    search = text.trim();
-    again();
-  }, { value: search });
-  put(root, head(t("nav.topics"), { actions: [button(t("topics.create"), () => createTopic(brokers), { kind: "primary", "data-key": "n" })] }), line,
-    card(t("nav.topics"), table.element, { inside: false, note: count, actions: [chosen, check(t("topics.internal"), { checked: internal, onchange: (event) => {
-      internal = event.target.checked;
-      again();
-    } }), searching] }));
-  if (query.focus === "search") setTimeout(() => searching.focus());
+  if (list.table.given.some((row) => row.records_in_per_s === null)) setTimeout(list.refresh, FIRST_RATES_MS);
+  put(root, head(t("nav.topics"), { actions: [button(t("topics.create"), () => createTopic(brokers), { kind: "primary", "data-key": "n" })] }), list.element);
+  if (query.focus === "search") setTimeout(() => list.search.focus());
 }
 
-/** Page after page: one answer has a bounded size. */
+/** Every topic, without records and sizes unless the query has `figures`. One answer has a bounded size, so it takes page after page. */
 export async function allTopics(query, signal) {
   const topics = [];
   let total = 0;
   do {
-    const page = await get("/topics", { ...query, offset: topics.length, limit: PAGE }, signal);
+    const page = await get("/topics", { figures: false, ...query, offset: topics.length, limit: PAGE }, signal);
     total = page.total;
     topics.push(...page.topics);
     if (!page.topics.length) break;
-  } while (topics.length < Math.min(total, MOST));
+  } while (topics.length < total);
   return { total, topics };
 }
 
 function columns(brokers) {
   return [
-    { name: "name", title: t("name"), width: "minmax(120px, 3fr)", show: (row) => topicLink(row.name), sort: (row) => row.name },
-    { name: "partitions", title: t("partitions"), right: true, width: "80px", show: (row) => number(row.partitions), sort: (row) => row.partitions },
-    { name: "factor", title: t("replication_factor"), late: true, right: true, width: "84px", show: (row) => number(row.replication_factor), sort: (row) => row.replication_factor },
-    { name: "records", title: t("records"), late: true, right: true, width: "110px", show: (row) => number(row.records), sort: (row) => row.records ?? -1 },
-    { name: "size", title: t("size"), late: true, right: true, width: "84px", show: sizeCell, sort: (row) => sizeOf(row) ?? -1 },
-    { name: "records_in", title: t("records_in"), right: true, width: "84px", show: (row) => short(row.records_in_per_s), sort: (row) => row.records_in_per_s ?? -1 },
-    { name: "bytes_in", title: t("bytes_in"), late: true, right: true, width: "96px", show: (row) => bytesRate(row.bytes_in_per_s), sort: (row) => row.bytes_in_per_s ?? -1 },
-    { name: "health", title: t("health"), width: "minmax(84px, 130px)", show: (row) => health(row, brokers), sort: (row) => row.offline * 1e6 + row.under_replicated },
+    { name: "name", title: t("name"), width: "minmax(120px, 3fr)", show: (row) => topicLink(row.name), sort: true },
+    { name: "partitions", title: t("partitions"), right: true, width: "80px", show: (row) => number(row.partitions), sort: true },
+    { name: "replication_factor", title: t("replication_factor"), right: true, width: "84px", show: (row) => number(row.replication_factor), sort: true },
+    { name: "records", title: t("records"), right: true, width: "110px", show: (row) => number(row.records), sort: true },
+    { name: "size", title: t("size"), right: true, width: "84px", show: sizeCell, sort: true },
+    { name: "records_in", title: t("records_in"), right: true, width: "84px", show: (row) => short(row.records_in_per_s), sort: true },
+    { name: "bytes_in", title: t("bytes_in"), right: true, width: "96px", show: (row) => bytesRate(row.bytes_in_per_s), sort: true },
+    { name: "health", title: t("health"), width: "minmax(84px, 130px)", show: (row) => health(row, brokers), sort: true },
   ];
 }
 
@@ -86,7 +70,8 @@ function health(row, brokers) {
   return h("span.pill.good", {}, t("health.in_sync"));
 }
 
-function bulk(names) {
+function bulk(rows) {
+  const names = rows.map(({ name }) => name);
   return [
     button(t("grow.action"), () => growTopics(names), { kind: "small" }),
     button(t("reassign.action"), () => go("/reassign", { topics: names.join(",") }), { kind: "small" }),

@@ -65,9 +65,9 @@ function columns(again) {
     { name: "id", title: t("transactions.id"), width: "minmax(120px, 2fr)", show: (row) => row.id, sort: (row) => row.id },
     { name: "state", title: t("state"), width: "minmax(90px, 140px)", show: (row) => pill(row.state, KINDS[row.state] ?? ""), sort: (row) => row.state },
     { name: "open", title: t("transactions.age"), right: true, width: "minmax(70px, 110px)", show: (row) => (row.started_ms === null ? "–" : duration(age(row))), sort: age },
-    { name: "ends", title: t("transactions.ends"), late: true, width: "minmax(120px, 200px)", show: (row) => (row.started_ms === null ? "–" : time(row.started_ms + row.timeout_ms)), sort: (row) => (row.started_ms ?? 0) + (row.timeout_ms ?? 0) },
-    { name: "partitions", title: t("partitions"), late: true, width: "minmax(120px, 2fr)", show: (row) => (row.partitions ?? []).map(nameOf).join(", ") || "–" },
-    { name: "coordinator", title: t("coordinator"), late: true, right: true, width: "96px", show: (row) => String(row.coordinator), sort: (row) => row.coordinator },
+    { name: "ends", title: t("transactions.ends"), width: "minmax(120px, 200px)", show: (row) => (row.started_ms === null ? "–" : time(row.started_ms + row.timeout_ms)), sort: (row) => (row.started_ms ?? 0) + (row.timeout_ms ?? 0) },
+    { name: "partitions", title: t("partitions"), width: "minmax(120px, 2fr)", show: (row) => (row.partitions ?? []).map(nameOf).join(", ") || "–" },
+    { name: "coordinator", title: t("coordinator"), right: true, width: "96px", show: (row) => String(row.coordinator), sort: (row) => row.coordinator },
     { name: "abort", title: "", width: "90px", show: (row) => (row.state === "Ongoing" ? button(t("transactions.abort"), () => confirm(row.id, t("transactions.abort.text"), `/transactions/${segment(row.id)}/abort`, again), { kind: "small" }) : "") },
   ];
 }
@@ -76,8 +76,8 @@ function hangingColumns(again) {
   return [
     { name: "partition", title: t("partition"), width: "minmax(120px, 2fr)", show: (row) => [topicLink(row.topic), ` ${row.partition}`], sort: nameOf },
     { name: "offset", title: t("offset"), right: true, width: "minmax(80px, 140px)", show: (row) => number(row.start_offset), sort: (row) => row.start_offset },
-    { name: "producer", title: t("transactions.producer"), late: true, right: true, width: "minmax(80px, 140px)", show: (row) => String(row.producer_id), sort: (row) => row.producer_id },
-    { name: "written", title: t("hanging.written"), late: true, width: "minmax(120px, 220px)", show: (row) => time(row.last_write_ms), sort: (row) => row.last_write_ms },
+    { name: "producer", title: t("transactions.producer"), right: true, width: "minmax(80px, 140px)", show: (row) => String(row.producer_id), sort: (row) => row.producer_id },
+    { name: "written", title: t("hanging.written"), width: "minmax(120px, 220px)", show: (row) => time(row.last_write_ms), sort: (row) => row.last_write_ms },
     { name: "abort", title: "", width: "90px", show: (row) => button(t("transactions.abort"), () => confirm(nameOf(row), t("hanging.abort.text"), `/topics/${segment(row.topic)}/partitions/${row.partition}/transactions/${row.start_offset}/abort`, again), { kind: "small" }) },
   ];
 }

@@ -51,7 +51,7 @@ function goalColumns(cancel) {
   const name = ({ kind, id }) => t(`upkeep.goal.${kind}`, { id });
   return [
     { name: "goal", title: t("upkeep.goal"), width: "minmax(120px, 3fr)", show: name },
-    { name: "replicas", title: t("upkeep.replicas_left"), right: true, late: true, width: "110px", show: (row) => number(row.replicas) },
+    { name: "replicas", title: t("upkeep.replicas_left"), right: true, width: "110px", show: (row) => number(row.replicas) },
     { name: "cancel", title: "", width: "78px", right: true, show: (row) => (row.kind === "absent" ? "" : button(t("cancel"), () => cancel(row), { kind: "small", "aria-label": `${t("cancel")}: ${name(row)}` })) },
   ];
 }
@@ -147,7 +147,7 @@ function loadColumns() {
   const change = (name, shown) => ({ before, after }) => (before[name] === after[name] ? shown(before[name]) : `${shown(before[name])} → ${shown(after[name])}`);
   return [
     { name: "id", title: t("broker"), width: "minmax(90px, 1fr)", show: (row) => h("span", {}, `${row.id} `, row.voter ? pill(t("upkeep.voter")) : null) },
-    { name: "rack", title: t("rack"), late: true, width: "minmax(60px, 1fr)", show: (row) => row.rack ?? "–" },
+    { name: "rack", title: t("rack"), width: "minmax(60px, 1fr)", show: (row) => row.rack ?? "–" },
     { name: "replicas", title: t("replicas"), right: true, width: "minmax(90px, 1fr)", show: change("replicas", number) },
     { name: "leaders", title: t("leaders"), right: true, width: "minmax(90px, 1fr)", show: change("leaders", number) },
     { name: "bytes", title: t("size"), right: true, width: "minmax(130px, 1.4fr)", show: change("bytes", bytes) },
