@@ -5,7 +5,7 @@ import { field } from "./parts.js";
 import { parse } from "../api.js";
 import { t } from "../i18n/texts.js";
 
-const labelOf = (input) => input.labels?.[0]?.textContent ?? input.getAttribute("aria-label");
+const labelOf = (input) => input.getAttribute("aria-label") ?? input.parentNode.querySelector("label").textContent;
 
 /** A browser gives "" for a number field that holds `1e`, so that must not count as empty. */
 const isEmpty = (input) => input.value.trim() === "" && !input.validity.badInput;
