@@ -28,6 +28,7 @@ PARTITIONS_MAX: Final = 10_000
 _OWN_SOURCES: Final = (ConfigSource.DYNAMIC_TOPIC_CONFIG, ConfigSource.DYNAMIC_GROUP_CONFIG)
 NAME = Annotated[str, Size(1, 249)]
 Configs = Annotated[Mapping[str, str], Size(0, 100), Says("durations and sizes may have a unit, such as 7d or 10GiB")]
+TopicId = Annotated[str | None, Size(0, 100), Says("the topic's `id`; 409 if the topic now has another")]
 
 
 @frozen
@@ -55,6 +56,14 @@ class AlterConfigs:
 
 
 @frozen
+class AlterTopicConfigs(AlterConfigs):
+    topic_id: TopicId = None
+    shown: Annotated[
+        Mapping[str, str | None], Size(0, 100), Says("values that the caller has read; 409 if one has changed since")
+    ] = field(default_factory=dict)
+
+
+@frozen
 class CheckedConfigs:
     set: Annotated[Mapping[str, str], Says("the values as they would be stored, without units")]
     why_shorter: Annotated[str | None, Says("how the topic would keep fewer records; null if it would not")]
@@ -63,6 +72,8 @@ class CheckedConfigs:
 @frozen
 class Grow:
     total: Annotated[int, Range(1, PARTITIONS_MAX), Says("partitions afterwards")]
+    topic_id: TopicId = None
+    validate_only: bool = False
 
 
 @frozen
@@ -72,7 +83,7 @@ class Confirm:
 
 @frozen
 class ConfirmTopic(Confirm):
-    topic_id: Annotated[str | None, Size(0, 100), Says("the topic's `id`; 409 if the topic now has another")] = None
+    topic_id: TopicId = None
 
 
 ROUTES: Final = Routes()
@@ -103,14 +114,14 @@ async def create_topic(call: Call[NoQuery, CreateTopic]) -> CreatedTopic:
 
 
 @ROUTES.add("PATCH", "/topics/{topic}/configs", "Set configs of a topic, or go back to their defaults")
-async def alter_topic_configs(call: Call[NoQuery, AlterConfigs]) -> None:
-    topic = await call.context.broker.topic(call.path["topic"])
+async def alter_topic_configs(call: Call[NoQuery, AlterTopicConfigs]) -> None:
+    topic = await _topic_with_shown_configs(call)
     await alter_configs(call, ConfigResource(ResourceType.TOPIC, topic.name))
 
 
 @ROUTES.add("POST", "/topics/{topic}/configs/check", "Validate a change of configs, and tell if it can delete records")
-async def check_topic_configs(call: Call[NoQuery, AlterConfigs]) -> CheckedConfigs:
-    topic = await call.context.broker.topic(call.path["topic"])
+async def check_topic_configs(call: Call[NoQuery, AlterTopicConfigs]) -> CheckedConfigs:
+    topic = await _topic_with_shown_configs(call)
     resource, changes = ConfigResource(ResourceType.TOPIC, topic.name), _changes(call.body)
     admin = await call.context.admin()
     why = None
@@ -119,6 +130,16 @@ async def check_topic_configs(call: Call[NoQuery, AlterConfigs]) -> CheckedConfi
     else:
         await admin.alter_configs({resource: changes}, validate_only=True)
     return CheckedConfigs(set=_plain(call.body.set), why_shorter=why)
+
+
+async def _topic_with_shown_configs(call: Call[NoQuery, AlterTopicConfigs]) -> TopicMetadata:
+    """Raises HttpError if the topic or one of the shown values has changed."""
+    topic, shown = await _same_topic(call, call.body.topic_id), call.body.shown
+    for each in (await call.context.broker.configs(topic.name, tuple(shown)) if shown else None) or ():
+        if each.name in shown and each.value != shown[each.name]:
+            message = f"{each.name} has meanwhile become {each.value!r}: nothing was changed"
+            raise HttpError(HTTPStatus.CONFLICT, "CHANGED_MEANWHILE", message)
+    return topic
 
 
 def _plain(configs: Mapping[str, str]) -> dict[str, str]:
@@ -160,9 +181,11 @@ async def alter_configs(call: Call[NoQuery, AlterConfigs], resource: ConfigResou
 )
 async def grow_topic(call: Call[NoQuery, Grow]) -> None:
     context, total = call.context, call.body.total
-    topic = await context.broker.topic(call.path["topic"])
+    topic = await _same_topic(call, call.body.topic_id)
     admin = await context.admin()
-    await admin.create_partitions([NewPartitions(name=topic.name, count=total)])
+    await admin.create_partitions([NewPartitions(name=topic.name, count=total)], validate_only=call.body.validate_only)
+    if call.body.validate_only:
+        return
 
     async def is_shown() -> bool:
         return all(len(each.partitions) >= total for each in await context.broker.known([topic.name]))
@@ -194,10 +217,16 @@ async def delete_topic(call: Call[NoQuery, ConfirmTopic]) -> None:
 
 async def _confirmed_topic(call: Call[NoQuery, ConfirmTopic]) -> TopicMetadata:
     """Raises HttpError. This node's metadata may lag, so the deletion itself must carry the confirmed id too."""
-    topic = await call.context.broker.topic(call.path["topic"])
+    topic = await _same_topic(call, call.body.topic_id)
     check_confirmed(topic.name, call.body)
-    if call.body.topic_id not in (None, topic.topic_id.hex()):
-        message = f"topic {topic.name!r} was deleted and created again, and has another id: nothing was deleted"
+    return topic
+
+
+async def _same_topic(call: Call[NoQuery, object], topic_id: str | None) -> TopicMetadata:
+    """The topic of the path. Raises HttpError if it does not have this id."""
+    topic = await call.context.broker.topic(call.path["topic"])
+    if topic_id not in (None, topic.topic_id.hex()):
+        message = f"topic {topic.name!r} was deleted and created again, and has another id: nothing was changed"
         raise HttpError(HTTPStatus.CONFLICT, ErrorCode.INCONSISTENT_TOPIC_ID.name, message)
     return topic
 

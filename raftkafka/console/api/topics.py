@@ -10,13 +10,12 @@ from typing import Annotated, Final, Literal
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.config_values import ConfigValue, config_values
-from raftkafka.console.api.errors import unknown_topic
 from raftkafka.console.api.listing import ListQuery, Total
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Says
 from raftkafka.console.context import Context
 from raftkafka.console.sizes import figures_of, log_sizes
-from raftkafka.model.api.cluster import TopicMetadata
+from raftkafka.model.api.cluster import PartitionMetadata, TopicMetadata
 from raftkafka.model.api.tiers import TieredPartition
 from raftkafka.model.backup import RESTORE_MARK
 from raftkafka.model.frozen import frozen
@@ -179,28 +178,29 @@ async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
     context = call.context
     topic = await context.broker.topic(call.path["topic"])
     found, sizes, tiers = await figures_of(context, [topic])
-    partitions = []
-    for index in range(len(topic.partitions)):
-        each = await context.broker.history(topic.name, index)
-        if each is None:
-            raise unknown_topic(topic.name)
-        extent = found.get(TopicPartition(topic.name, index))
-        partitions.append(
-            PartitionState(
-                partition=index,
-                leader=None if each.leader == NO_NODE else each.leader,
-                leader_epoch=each.leader_epoch,
-                replicas=each.replicas,
-                isr=each.isr,
-                elr=each.elr,
-                adding=each.adding,
-                removing=each.removing,
-                earliest=None if extent is None else extent.earliest,
-                latest=None if extent is None else extent.latest,
-                size_bytes=sizes.get(TopicPartition(topic.name, index), {}).get(each.leader),
-                tiers=_tiers([tiers.get((topic.name, index))]),
-            )
+    # Only a partition that lacks a replica in sync has an ELR, or a reassignment that is not about to end.
+    short = [each.partition for each in topic.partitions if len(each.isr_nodes) < len(each.replica_nodes)]
+    histories = {each: await context.broker.history(topic.name, each) for each in short}
+
+    def state(partition: PartitionMetadata) -> PartitionState:
+        key = TopicPartition(topic.name, partition.partition)
+        extent, history = found.get(key), histories.get(partition.partition)
+        return PartitionState(
+            partition=partition.partition,
+            leader=None if partition.leader_id == NO_NODE else partition.leader_id,
+            leader_epoch=partition.leader_epoch,
+            replicas=partition.replica_nodes,
+            isr=partition.isr_nodes,
+            elr=() if history is None else history.elr,
+            adding=() if history is None else history.adding,
+            removing=() if history is None else history.removing,
+            earliest=None if extent is None else extent.earliest,
+            latest=None if extent is None else extent.latest,
+            size_bytes=sizes.get(key, {}).get(partition.leader_id),
+            tiers=_tiers([tiers.get(key)]),
         )
+
+    partitions = await in_slices(lambda: [state(each) for each in sliced(topic.partitions)])
     view = context.broker.view
     link, schedules = view.mirrored_by(topic.name), view.schedules_of(topic.name)
     return TopicDescription(

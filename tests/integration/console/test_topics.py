@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.client import Admin, ApiError, ConfigResource, TopicPartition
-from raftkafka.model.api.configs import ResourceType
+from raftkafka.model.api.configs import AlterableConfig, ResourceType
+from raftkafka.model.api.partitions import NewPartitions
 from tests.support.console.browser import Visitor
 from tests.support.waiting import eventually
 
@@ -196,3 +197,79 @@ async def test_the_overview_has_the_throughput_of_the_whole_cluster(visitor: Vis
     async with visitor.cluster.load("summed", 3) as load:
         await eventually(measured, "bytes per second of all nodes")
         await load.end()
+
+
+async def test_no_topic_grows_unless_all_can(visitor: Visitor) -> None:
+    visitor.expected_statuses = {400}
+    await visitor.cluster.create_topic("uneven-a")
+    await visitor.cluster.create_topic("uneven-b", partitions=3)
+    await visitor.open("/topics?search=uneven-")
+    await visitor.row("Topics", "uneven-b").wait_for()
+    await visitor.page.get_by_role("columnheader").get_by_role("checkbox").check()
+    await visitor.button("Add partitions").click()
+    assert await visitor.page.get_by_label("Partitions afterwards").input_value() == "4"
+    await visitor.fill("Partitions afterwards", "2")
+    await visitor.dialog_button("Add partitions").click()
+    await visitor.page.locator("dialog .problem", has_text="uneven-b has 3 partitions already").wait_for()
+    async with Admin(visitor.cluster.bootstrap) as admin:
+        await admin.create_partitions([NewPartitions(name="uneven-b", count=5)])
+    await visitor.fill("Partitions afterwards", "4")
+    await visitor.dialog_button("Add partitions").click()
+    await visitor.page.locator("dialog .problem", has_text="No topic was changed. uneven-b:").wait_for()
+    assert len((await visitor.cluster.has_leaders("uneven-a")).partitions) == 1
+
+    async def fail_the_change(route):
+        await (route.continue_() if route.request.post_data_json["validate_only"] else route.abort())
+
+    await visitor.page.route("**/topics/uneven-a/partitions", fail_the_change)
+    await visitor.fill("Partitions afterwards", "6")
+    await visitor.dialog_button("Add partitions").click()
+    await visitor.row("Result", "uneven-a").get_by_text("unknown", exact=True).wait_for()
+    await visitor.row("Result", "uneven-b").get_by_text("done", exact=True).wait_for()
+
+
+async def test_a_retention_of_milliseconds_is_questioned(visitor: Visitor) -> None:
+    await visitor.open("/topics")
+    await visitor.button("Create topic").click()
+    await visitor.fill("Name", "brief")
+    await visitor.fill("Settings", "retention.ms=3")
+    await visitor.dialog_button("Create").click()
+    await visitor.page.get_by_text("retention.ms=3 means 3 milliseconds").wait_for()
+    async with Admin(visitor.cluster.bootstrap) as admin:
+        assert "brief" not in await admin.list_topics()
+    await visitor.dialog_button("Yes, use it").click()
+    await visitor.shows("/topics/brief")
+
+
+async def test_a_setting_that_a_colleague_has_changed_is_not_overwritten(visitor: Visitor) -> None:
+    visitor.expected_statuses = {409}
+    await visitor.cluster.create_topic("shared-setting")
+    await visitor.enter(locale="ko-KR")
+    await visitor.open("/topics/shared-setting?search=needle")
+    await visitor.page.locator('[data-tile="보존 기간"]').click()
+    assert "search=needle" in visitor.page.url, "the tile keeps the search of the messages"
+    await visitor.button("retention.ms 수정").click()
+    await visitor.page.locator("dialog input").fill("1d")
+    await visitor.page.keyboard.press("Enter")
+    await visitor.page.get_by_text("현재 retention.ms: 제한 없음. 새 값: 1일").wait_for()
+    async with Admin(visitor.cluster.bootstrap) as admin:
+        change = AlterableConfig(name="retention.ms", value="604800000")
+        await admin.alter_configs({ConfigResource(ResourceType.TOPIC, "shared-setting"): [change]})
+    await visitor.page.locator('[data-tile="보존 기간"]', has_text="7일").wait_for()
+    await visitor.page.locator("#typed-name").fill("shared-setting")
+    await visitor.page.keyboard.press("Enter")
+    await visitor.page.locator("dialog .problem", has_text="CHANGED_MEANWHILE").wait_for()
+    assert await config_of(visitor, "shared-setting", "retention.ms") == "604800000"
+
+
+async def test_a_partition_is_found_and_the_figures_are_explained(visitor: Visitor) -> None:
+    await visitor.cluster.create_topic("dozen", partitions=12)
+    await visitor.open("/topics/dozen?tab=partitions")
+    await visitor.page.get_by_label("Find a partition").fill("11")
+    await visitor.row("Partitions", "0").wait_for(state="detached")
+    await visitor.page.reload()
+    await visitor.row("Partitions", "11").wait_for()
+    assert await visitor.row("Partitions", "0").count() == 0
+    await visitor.page.get_by_text("About these figures").click()
+    for text in ("Records counts offsets", "After a purge, it stays", "older records can still be there"):
+        await visitor.page.get_by_text(text).wait_for()

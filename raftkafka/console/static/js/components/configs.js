@@ -1,7 +1,7 @@
 // Settings as a table, and the dialog that changes one.
 
 import { field } from "./parts.js";
-import { bytes, duration } from "../format.js";
+import { bytes, duration, period } from "../format.js";
 import { h } from "../dom.js";
 import { openDialog } from "./dialog.js";
 import { t } from "../i18n/texts.js";
@@ -9,7 +9,7 @@ import { t } from "../i18n/texts.js";
 export function configColumns(edit = null) {
   return [
     { name: "name", title: t("name"), width: "minmax(150px, 1.4fr)", mono: true, show: (row) => row.name, sort: (row) => row.name },
-    { name: "value", title: t("value"), width: "minmax(90px, 1.2fr)", mono: true, show: shown, sort: (row) => row.value ?? "" },
+    { name: "value", title: t("value"), width: "minmax(90px, 1.2fr)", mono: true, show: shown, sort: (row) => row.value },
     { name: "source", title: t("source"), width: "minmax(110px, .8fr)", show: (row) => sourceName(row), sort: (row) => row.source },
     ...(edit === null ? [] : [{ name: "edit", title: "", width: "72px", right: true, show: (row) => (row.read_only ? "" : h("button.button.small", { type: "button", "aria-label": t("configs.edit.one", { name: row.name }), onclick: () => edit(row) }, t("edit"))) }]),
   ];
@@ -30,6 +30,14 @@ function meaning(name, value) {
   if (!/^\d+$/.test(value) || amount < 1_000) return null;
   if (/[.]bytes$/.test(name)) return bytes(amount);
   return /[.]ms$/.test(name) ? duration(amount) : null;
+}
+
+/** A value for a sentence. A user who meant 30 days reads "30 milliseconds". */
+export function inWords(name, value) {
+  const format = name.endsWith(".ms") ? period : name.endsWith(".bytes") ? bytes : null;
+  if (!value) return t("none");
+  if (format === null || value === "-2") return value; // -2: as much as the whole log
+  return value === LONG_MAX || Number(value) < 0 ? t("configs.no_limit") : format(Number(value));
 }
 
 /** Translates Kafka's source names, to show whether a value is set here or inherited. */

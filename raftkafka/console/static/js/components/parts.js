@@ -28,8 +28,8 @@ export function card(title, content, { actions = [], note = null, inside = true,
 }
 
 /** A number with its name; `kind` is good, warn or bad. */
-export function tile(name, value, { kind = "", href = undefined } = {}) {
-  return h(href ? "a.tile" : "div.tile", { class: kind, href, "data-tile": name }, h("b", {}, value), h("span", {}, name));
+export function tile(name, value, { kind = "", href = undefined, ...more } = {}) {
+  return h(href ? "a.tile" : "div.tile", { class: kind, href, ...more, "data-tile": name }, h("b", {}, value), h("span", {}, name));
 }
 
 /** "Node 2", so that the id does not read as a count. */
@@ -45,7 +45,7 @@ export const rich = (text) => text.split(/(`[^`]+`|\[[a-z\d-]+\])/).map((part, a
 export const pill = (text, kind = "") => h("span.pill", { class: kind }, text);
 export const incomplete = (isComplete) => (isComplete ? "" : h("span", {}, " ", pill(t("list.incomplete"), "warn")));
 
-const STATES = { online: "good", fenced: "warn", offline: "bad" };
+const STATES = { online: "good", draining: "warn", unknown: "warn", fenced: "warn", offline: "bad" };
 export const brokerState = (state) => pill(t(`broker.${state}`), STATES[state]);
 
 /** A partition's replicas in order: the leader filled, in-sync followers outlined, the others dashed. */
@@ -112,7 +112,7 @@ export function searchField(label, act, { value = "", rest_ms = 150 } = {}) {
   });
 }
 
-/** `tabs`: [[key, label, build]]; what a tab shows is built when it is first opened. */
+/** `tabs`: [[key, label, build]]; what a tab shows is built when it is first opened. The element has `choose(key)`. */
 export function tabs(entries, { chosen, onChoose }) {
   const built = new Map();
   const panel = h("div", { role: "tabpanel" });
@@ -139,7 +139,7 @@ export function tabs(entries, { chosen, onChoose }) {
     if (told) onChoose(key);
   }
   choose(entries.some(([key]) => key === chosen) ? chosen : entries[0][0], false);
-  return h("div", {}, bar, panel);
+  return Object.assign(h("div", {}, bar, panel), { choose: (key) => choose(key, true) });
 }
 
 export const sizeTile = (name, value) => tile(name, bytes(value));

@@ -2,13 +2,15 @@
 
 import { bytes, isNode, period } from "../format.js";
 import { confirmByName, openDialog } from "./dialog.js";
-import { patch, post, segment } from "../api.js";
+import { ask, patch, post, segment } from "../api.js";
+import { inWords } from "./configs.js";
 import { tile, topicPath } from "./parts.js";
 import { h } from "../dom.js";
-import { say, words } from "./notice.js";
+import { say } from "./notice.js";
 import { t } from "../i18n/texts.js";
 
 const NO_LIMIT = 2 ** 63;
+const DOUBTED_BELOW_MS = 60_000;
 const SCHEMAS_TOPIC = "_schemas";
 
 /** Null for a user who may not see the configs. A limit that is off is null too. */
@@ -27,10 +29,13 @@ export function retentionFirst(configs) {
   return configs.toSorted((one, other) => isFirst(other) - isFirst(one));
 }
 
-export function retentionTiles(topic, configs) {
+export function retentionTiles(topic, configs, showConfigs) {
   const kept = retentionOf(configs);
   if (kept === null) return [tile(t("retention"), "–")];
-  const link = { href: `${topicPath(topic)}?tab=configs` };
+  const link = { href: `${topicPath(topic)}?tab=configs`, onclick: (event) => {
+    event.preventDefault(); // another address would discard the search of the messages
+    showConfigs();
+  } };
   if (kept.compacts && !kept.deletes) return [tile(t("retention"), t("retention.compacted"), link)];
   return [
     tile(t(kept.compacts ? "retention.also_compacted" : "retention"), kept.ms === null ? t("retention.any_age") : period(kept.ms), link),
@@ -38,27 +43,43 @@ export function retentionTiles(topic, configs) {
   ];
 }
 
-/** Asks first if the change can delete records, by the rule of `rk config set`. Returns false if the user declines. */
-export async function changeConfigs(name, change) {
-  const path = `/topics/${segment(name)}/configs`;
-  const { set, why_shorter: why } = await post(`${path}/check`, change);
-  let isSaved = false;
-  async function run() {
-    await patch(path, change);
-    isSaved = true;
-  }
-  if (why === null) await run();
-  else {
-    const text = [t("shorter.text", { why }), ...Object.entries(set).map(inWords)].filter(Boolean).join(" ");
-    await new Promise((onClose) => confirmByName({ title: t("shorter.title"), text, name, label: t("type_name"), action: t("shorter.action"), run, onClose }));
-  }
-  return isSaved;
+/** Sentences on those of the typed configs that are valid, but seldom meant: `retention.ms=3` is not three days. */
+function doubtsOf(configs) {
+  return Object.entries(configs).flatMap(([name, value]) => {
+    if (name === "cleanup.policy" && value === "") return [t("doubt.no_policy")];
+    const isBrief = /retention\.ms$/.test(name) && /^\d+$/.test(value) && Number(value) < DOUBTED_BELOW_MS;
+    return isBrief ? [t("doubt.brief", { name, value, period: period(Number(value)) })] : [];
+  });
 }
 
-/** A user who meant 30 days reads "30 milliseconds". */
-function inWords([key, value]) {
-  const format = key.endsWith(".ms") ? period : key.endsWith(".bytes") ? bytes : null;
-  return format === null || !(Number(value) >= 0) ? null : t("shorter.value", { value: format(Number(value)) });
+/** Calls `run`, after a question if one of the configs is seldom meant. Resolves to false if the user declines. */
+export async function unlessDoubted(configs, run) {
+  const doubts = doubtsOf(configs);
+  if (doubts.length) return afterQuestion(run, (step) => openDialog({ title: t("doubt.title"), body: doubts.map((each) => h("p", {}, each)), actions: [{ label: t("doubt.action"), kind: "primary", run: step.run }], onClose: step.onClose }));
+  await run();
+  return true;
+}
+
+/** `open({run, onClose})` opens the question. Resolves to whether `run` has succeeded. */
+async function afterQuestion(run, open) {
+  let isDone = false;
+  await new Promise((onClose) => open({ onClose, run: async () => {
+    await run();
+    isDone = true;
+  } }));
+  return isDone;
+}
+
+/** Changes the config in `row`, unless it has changed since. Asks first if records can go, by the rule of `rk config set`. Resolves to false if the user declines. */
+export async function changeConfig({ name, id }, row, change) {
+  const path = `/topics/${segment(name)}/configs`;
+  const wanted = { ...change, topic_id: id, shown: { [row.name]: row.value } };
+  const { set, why_shorter: why } = await ask(`${path}/check`, wanted);
+  const run = () => patch(path, wanted);
+  if (why === null) return unlessDoubted(change.set, run);
+  const value = set[row.name];
+  const text = [t("shorter.text"), t("shorter.before", { name: row.name, value: inWords(row.name, row.value) }), value === undefined ? t("shorter.default") : t("shorter.value", { value: inWords(row.name, value) })].join(" ");
+  return afterQuestion(run, (step) => confirmByName({ title: t("shorter.title"), text, name, label: t("type_name"), action: t("shorter.action"), ...step }));
 }
 
 /** Says it before the user has typed the name. The leaders decide, also for a user who may not see the configs. */
@@ -82,9 +103,8 @@ export function purge(topic, onDone) {
     try {
       await post(`/topics/${segment(name)}/purge`, { confirm: name, topic_id: topic.id });
     } catch (error) {
-      if (error.status >= 400 && error.status < 500) throw error;
-      const { code, text: why } = words(error);
-      throw Object.assign(new Error(t("purge.partly", { why })), { code });
+      if (!(error.status >= 500)) throw error;
+      throw Object.assign(new Error(t("purge.partly", { why: error.message })), { code: error.code });
     } finally {
       onDone();
     }

@@ -190,6 +190,8 @@ export const en = {
   "list.range": "{first} to {last} of {total}",
   "list.more": "{shown} on this page, and there may be more",
   "list.last": "{shown} on this last page",
+  "broker.draining": "draining",
+  "broker.unknown": "unknown",
 };
 
 export const ko = {
@@ -382,4 +384,6 @@ export const ko = {
   "list.range": "{total}개 중 {first}–{last}",
   "list.more": "이 쪽에 {shown}개, 더 있을 수 있음",
   "list.last": "마지막 쪽에 {shown}개",
+  "broker.draining": "비우는 중",
+  "broker.unknown": "알 수 없음",
 };

@@ -1,7 +1,7 @@
 // One topic: its messages, retention, partitions, settings and consumer groups.
 
-import { button, countTile, groupPath, head, linkPath, replicas, sizeCell, sizeOf, sizeTile, TIERS, tabs, tile } from "../components/parts.js";
-import { isNode, number } from "../format.js";
+import { button, countTile, groupPath, head, linkPath, replicas, searchField, sizeCell, sizeOf, sizeTile, TIERS, tabs, tile } from "../components/parts.js";
+import { isNode, number, sum } from "../format.js";
 import { configColumns, editConfig } from "../components/configs.js";
 import { del, get, segment } from "../api.js";
 import { go, rememberAlso } from "../router.js";
@@ -12,7 +12,7 @@ import { growTopics } from "./topics.js";
 import { keepFresh } from "../fresh.js";
 import { messageBrowser } from "../components/browser.js";
 import { produce } from "../components/produce.js";
-import { changeConfigs, purge, retentionFirst, retentionTiles } from "../components/retention.js";
+import { changeConfig, purge, retentionFirst, retentionTiles } from "../components/retention.js";
 import { say } from "../components/notice.js";
 import { scheduledRecords } from "../components/schedules.js";
 import { showHistory } from "../components/history.js";
@@ -25,13 +25,21 @@ export async function open({ root, params, query, signal, title }) {
   const base = `/topics/${segment(name)}`;
   title(name);
   const tiles = h("div.tiles");
-  const partitions = new Table({ label: t("partitions"), key: (row) => row.partition, columns: partitionColumns(name), onOpen: (row) => showHistory(name, row.partition) });
-  const configs = new Table({ label: t("configs"), key: (row) => row.name, empty: t("topic.configs.denied"), columns: configColumns((row) => editConfig(row, async (change) => {
-    if (!(await changeConfigs(name, change))) return false;
-    say(t("configs.saved", { name: row.name }));
-    line.refresh();
-    return true;
-  })) });
+  const partitions = new Table({ label: t("partitions"), key: (row) => row.partition, columns: partitionColumns(name), empty: t("topic.partitions.none"), onOpen: (row) => showHistory(name, row.partition) });
+  const configs = new Table({ label: t("configs"), key: (row) => row.name, empty: t("topic.configs.denied"), columns: configColumns((row) => configure(topic, row)) });
+  function configure(shown, row) {
+    editConfig(row, async (change) => {
+      if (!(await changeConfig(shown, row, change))) return false;
+      say(t("configs.saved", { name: row.name }));
+      line.refresh();
+      return true;
+    });
+  }
+  const finder = searchField(t("topic.partitions.search"), (text) => {
+    if (!signal.aborted) rememberAlso({ find: text.trim() });
+    showPartitions();
+  }, { value: query.find ?? "" });
+  const showPartitions = () => partitions.setRows(topic.partitions.filter(({ partition }) => String(partition).startsWith(finder.value.trim())));
   const mirrored = h("div.maybe");
   const scheduled = scheduledRecords(name, signal);
   const delayed = h("div.maybe");
@@ -46,19 +54,26 @@ export async function open({ root, params, query, signal, title }) {
     return browser.element;
   }
   const write = button(t("produce.action"), () => produce(name, topic.partitions.length, changed, browser?.rowsOf(name)), { kind: "primary", "data-key": "n" });
-  const grow = button(t("grow.action"), () => growTopics([name], topic.partitions.length));
+  const grow = button(t("grow.action"), () => growTopics([{ name, id: topic.id, partitions: topic.partitions.length }]));
   let topic = null;
   const line = await keepFresh(signal, async () => {
     topic = await get(base, {}, signal);
-    partitions.setRows(topic.partitions);
+    showPartitions();
     browser?.dropDeleted(topic.partitions);
     configs.setRows(retentionFirst(topic.configs));
-    put(tiles, tilesOf(topic));
+    put(tiles, tilesOf(topic, () => details.choose("configs")));
     put(mirrored, topic.read_only ? readOnly(topic) : null);
     if (topic.has_schedules) scheduled.load();
     if (topic.has_schedules !== delayed.hasChildNodes()) put(delayed, topic.has_schedules ? scheduled.element : null);
     write.disabled = grow.disabled = topic.read_only;
   }, { touches: (topics) => topics === null || topics === undefined || topics.includes(name) });
+  const details = tabs([
+    ["messages", t("topic.messages"), messages],
+    ["partitions", t("partitions"), () => h("div", {}, h("div.bar.list-bar", {}, finder), partitions.element)],
+    ["configs", t("configs"), () => h("div", {}, configs.element, h("p.small.muted.foot", {}, t("topic.id", { id: topic.id })))],
+    ["groups", t("topic.groups"), () => readers(name, signal)],
+  ], { chosen: query.tab ?? (topic.restoring ? "partitions" : "messages"), onChoose: (tab) => rememberAlso({ tab }) });
+  const figures = h("details.small.muted", {}, h("summary", {}, t("figures.title")), ["records", "size", "retention"].map((each) => h("p", {}, t(`figures.${each}`))));
   put(root, head(name, {
     trail: [[t("nav.topics"), "/topics"]],
     actions: [
@@ -69,18 +84,14 @@ export async function open({ root, params, query, signal, title }) {
       button(t("purge.action"), () => purge(topic, changed), { kind: "danger" }),
       button(t("delete"), () => deleteTopic(topic), { kind: "danger" }),
     ],
-  }), line, mirrored, tiles, delayed, h("section.card", { "aria-label": t("topic.card") }, tabs([
-    ["messages", t("topic.messages"), messages],
-    ["partitions", t("partitions"), () => partitions.element],
-    ["configs", t("configs"), () => h("div", {}, configs.element, h("p.small.muted.foot", {}, t("topic.id", { id: topic.id })))],
-    ["groups", t("topic.groups"), () => readers(name, signal)],
-  ], { chosen: query.tab ?? (topic.restoring ? "partitions" : "messages"), onChoose: (tab) => rememberAlso({ tab }) })));
+  }), line, mirrored, tiles, figures, delayed, h("section.card", { "aria-label": t("topic.card") }, details));
 }
 
 /** The id is the one from when the dialog opened, so a topic that is created again meanwhile stays. */
 function deleteTopic({ name, id, partitions, read_only, restoring }) {
   confirmByName({
     title: t("topic.delete"), text: t("topic.delete.text", { count: partitions.length }) + (read_only ? ` ${t(restoring ? "topic.restoring" : "topic.delete.mirrored")}` : ""), name, label: t("type_name"), action: t("delete"),
+    more: h("p", {}, t("topic.delete.others")),
     run: async () => {
       await del(`/topics/${segment(name)}`, { confirm: name, topic_id: id });
       say(t("topic.deleted", { name }));
@@ -94,21 +105,21 @@ function readOnly({ link, restoring }) {
   return h("div.problem.denied", {}, t(restoring ? "topic.restoring" : "topic.read_only"), link === null ? null : [" ", h("a", { href: linkPath(link) }, t("topic.link", { name: link }))]);
 }
 
-function tilesOf({ name, partitions, configs }) {
-  const under = partitions.filter((each) => each.isr.length < each.replicas.length).length;
+function tilesOf({ name, partitions, configs }, showConfigs) {
+  const under = partitions.filter((each) => each.isr.length < each.replicas.length - each.adding.length).length;
   const offline = partitions.filter((each) => !isNode(each.leader)).length;
   const strange = partitions.filter((each) => isNode(each.leader) && each.leader !== each.replicas[0]).length;
-  const sum = (pick) => partitions.reduce((total, each) => total + (pick(each) ?? 0), 0);
+  const total = (pick) => sum(partitions.map(pick));
   return [
     countTile(t("partitions"), partitions.length),
     countTile(t("replication_factor"), Math.max(0, ...partitions.map((each) => each.replicas.length))),
-    countTile(t("records"), partitions.some((each) => each.latest === null) ? null : sum((each) => each.latest - each.earliest)),
-    sizeTile(t("size"), partitions.every((each) => each.size_bytes === null) ? null : sum(sizeOf)),
-    ...(partitions.some((each) => each.tiers) ? TIERS : []).map((key) => sizeTile(t(`tier.${key}`), sum((each) => each.tiers?.[key]))),
-    ...retentionTiles(name, configs),
+    countTile(t("records"), total((each) => (each.latest === null ? null : each.latest - each.earliest))),
+    sizeTile(t("size"), total(sizeOf)),
+    ...(partitions.some((each) => each.tiers) ? TIERS : []).map((key) => sizeTile(t(`tier.${key}`), total((each) => each.tiers?.[key]))),
+    ...retentionTiles(name, configs, showConfigs),
     countTile(t("under_replicated"), under, { kind: under ? "warn" : "" }),
     countTile(t("no_leader"), offline, { kind: offline ? "bad" : "" }),
-    tile(t("not_preferred"), number(strange), { kind: strange ? "warn" : "", href: strange ? "#/election" : undefined }),
+    tile(t("not_preferred"), number(strange), { kind: strange ? "warn" : "", href: strange ? `#/election?topics=${segment(name)}` : undefined }),
   ];
 }
 

@@ -1,16 +1,20 @@
 // All topics: search, create and bulk actions.
 
 import { button, check, field, filled, head, sizeCell, topicLink } from "../components/parts.js";
-import { get, post, segment } from "../api.js";
+import { ask, get, post, segment } from "../api.js";
 import { go, rememberAlso } from "../router.js";
 import { h, put } from "../dom.js";
 import { bytesRate, number, short } from "../format.js";
 import { openDialog } from "../components/dialog.js";
 import { pagedList } from "../components/list.js";
-import { say } from "../components/notice.js";
+import { say, words } from "../components/notice.js";
+import { showOutcomes, stepThrough } from "../components/outcomes.js";
 import { t } from "../i18n/texts.js";
+import { unlessDoubted } from "../components/retention.js";
+import { whole } from "../components/inputs.js";
 
 const PAGE = 1_000;
+const PARTITIONS_MAX = 10_000;
 const RATES_MS = 5_000; // as often as the node measures them
 const FIRST_RATES_MS = 1_500;
 
@@ -73,7 +77,7 @@ function health(row, brokers) {
 function bulk(rows) {
   const names = rows.map(({ name }) => name);
   return [
-    button(t("grow.action"), () => growTopics(names), { kind: "small" }),
+    button(t("grow.action"), () => growTopics(rows), { kind: "small" }),
     button(t("reassign.action"), () => go("/reassign", { topics: names.join(",") }), { kind: "small" }),
     button(t("election.action"), () => go("/election", { topics: names.join(",") }), { kind: "small" }),
   ];
@@ -84,18 +88,21 @@ function createTopic(brokers) {
   const partitions = field(t("partitions"), { type: "number", value: "3", min: "1", required: true });
   const factor = field(t("replication_factor"), { type: "number", value: String(Math.min(3, brokers)), min: "1", required: true });
   const configs = field(t("configs"), { type: "textarea", hint: t("topics.configs.hint"), placeholder: "retention.ms=86400000" });
-  const wanted = (validate_only) => ({ name: filled(name), partitions: Number(partitions.input.value), replication_factor: Number(factor.input.value), configs: pairs(configs.input.value), validate_only });
+  const wanted = (validate_only) => ({ name: filled(name), partitions: whole(partitions, { least: 1, most: PARTITIONS_MAX }), replication_factor: whole(factor, { least: 1, most: brokers }), configs: pairs(configs.input.value), validate_only });
   openDialog({
     title: t("topics.create"),
     body: [name, h("div.fields", {}, partitions, factor), configs],
     actions: [
-      { label: t("create"), kind: "primary", run: async () => {
-        const made = await post("/topics", wanted(false));
-        say(t("topics.created", { name: made.name }));
-        go(`/topics/${segment(made.name)}`);
+      { label: t("create"), kind: "primary", run: () => {
+        const topic = wanted(false);
+        return unlessDoubted(topic.configs, async () => {
+          await post("/topics", topic);
+          say(t("topics.created", { name: topic.name }));
+          go(`/topics/${segment(topic.name)}`);
+        });
       } },
       { label: t("validate"), run: async () => {
-        await post("/topics", wanted(true));
+        await ask("/topics", wanted(true));
         say(t("topics.valid"));
         return false;
       } },
@@ -104,24 +111,36 @@ function createTopic(brokers) {
 }
 
 /** One key=value per line. */
-export function pairs(text) {
-  const lines = text.split("\n").map((each) => each.trim()).filter(Boolean);
-  return Object.fromEntries(lines.map((line) => {
+function pairs(text) {
+  const found = new Map();
+  for (const line of text.split("\n").map((each) => each.trim()).filter(Boolean)) {
     const at = line.indexOf("=");
     if (at < 1) throw new Error(t("pairs.bad", { line }));
-    return [line.slice(0, at).trim(), line.slice(at + 1).trim()];
-  }));
+    const name = line.slice(0, at).trim();
+    if (found.has(name)) throw new Error(t("pairs.twice", { name }));
+    found.set(name, line.slice(at + 1).trim());
+  }
+  return Object.fromEntries(found);
 }
 
-/** Partitions can only be added: for one topic, or to the same number for several. */
-export function growTopics(names, now = null) {
-  const total = field(t("grow.total"), { type: "number", min: String((now ?? 0) + 1), value: String((now ?? 0) + 1), required: true, hint: t("grow.hint") });
-  openDialog({
-    title: names.length === 1 ? t("grow.title", { name: names[0] }) : t("grow.title.many", { count: names.length }),
-    body: [total],
-    actions: [{ label: t("grow.action"), kind: "primary", run: async () => {
-      for (const name of names) await post(`/topics/${segment(name)}/partitions`, { total: Number(total.input.value) });
-      say(t("grow.done", { count: names.length }));
-    } }],
-  });
+/** Partitions can only be added. `topics`: [{name, id, partitions}]. None grows unless the cluster would let all grow. */
+export function growTopics(topics) {
+  const ids = new Map(topics.map(({ name, id }) => [name, id]));
+  const widest = topics.reduce((one, other) => (other.partitions > one.partitions ? other : one));
+  const title = topics.length === 1 ? t("grow.title", { name: widest.name }) : t("grow.title.many", { count: topics.length });
+  const total = field(t("grow.total"), { type: "number", value: String(widest.partitions + 1), required: true, hint: t("grow.hint") });
+  async function run() {
+    const wanted = whole(total, { least: 1, most: PARTITIONS_MAX });
+    if (wanted <= widest.partitions) throw new Error(t("grow.has", { name: widest.name, partitions: number(widest.partitions) }));
+    const grow = (send, validate_only) => (name) => send(`/topics/${segment(name)}/partitions`, { total: wanted, topic_id: ids.get(name), validate_only });
+    if (topics.length === 1) await grow(post, false)(widest.name);
+    else {
+      const refused = (await stepThrough(ids.keys(), grow(ask, true))).filter(({ error }) => error);
+      if (refused.length) throw new Error(t("grow.refused", { why: refused.map(({ name, error }) => `${name}: ${words(error).text}`).join("; ") }));
+      const outcomes = await stepThrough(ids.keys(), grow(post, false));
+      if (outcomes.some(({ error }) => error)) return showOutcomes(title, outcomes);
+    }
+    return say(t("grow.done", { count: topics.length }));
+  }
+  openDialog({ title, body: [total], actions: [{ label: t("grow.action"), kind: "primary", run }] });
 }
