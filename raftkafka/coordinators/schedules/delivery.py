@@ -128,7 +128,7 @@ class Delivery:
             return
         if schedule.taken is None:
             self._contents.places.sweep(self._following(), schedule.start)
-        target = self._parts.sender.target(self._partition.log.config.schedule_target)
+        target = self._parts.sender.target_of(self._partition)
         now = await self._parts.clocks.now()
         if schedule.taken is None:
             await self._take(target, now)
@@ -197,7 +197,7 @@ class Delivery:
         entries = self.replay.schedule.taken_entries
         outcome: Note = Delivered()
         if taken.topic_id != target.topic_id:
-            # The target was created again or restored, or this is a promoted standby. It may or may not have the records.
+            # The target was restored, or this is a promoted standby. It may or may not have the records.
             outcome = Returned()
         elif entries:
             bodies, producer = await self._contents.of(entries, now_ms=now_ms), (taken.producer_id, taken.sequence)

@@ -8,6 +8,7 @@ from typing import Final
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.leader_watch import LeaderWatch
+from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.produce.shrinking import send_smaller
 from raftkafka.coordinators.schedules.picking import Body
 from raftkafka.coordinators.schedules.receiving import COMMIT_TIMEOUT_S, Receiver
@@ -30,9 +31,13 @@ class Sender:
         self._receiver = receiver
         self._watch = LeaderWatch(store)
 
-    def target(self, name: str) -> Topic:
+    def target_of(self, schedule: Partition) -> Topic:
         """Raises ApiError if it does not exist."""
-        topic = self._store.image.topic_by_name(name)
+        image, name = self._store.image, schedule.log.config.schedule_target
+        if schedule.topic_partition.topic_id not in image.topics:
+            # The metadata is ahead of the replicas, and may already have a later topic of the target's name (D9).
+            raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, f"the schedule {schedule.topic} is deleted")
+        topic = image.topic_by_name(name)
         if topic is None:
             raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"the target topic {name} does not exist")
         return topic

@@ -15,6 +15,7 @@ from typing import Final
 from raftkafka.metadata import commands, reassignment
 from raftkafka.metadata.applying.configs import why_not_for_topic
 from raftkafka.metadata.decide.configs import why_followed, why_not_changed, why_not_on_broker
+from raftkafka.metadata.decide.deletions import deletion_of
 from raftkafka.metadata.decide.elections import decide_elect_leaders
 from raftkafka.metadata.decide.new_partitions import decide_create_partitions
 from raftkafka.metadata.decide.reassignments import decide_reassign
@@ -140,7 +141,7 @@ def _meaning(image: Image, operation: SingleOp, rules: Rules, who: tuple[Identit
     if directory == DELETE_TOPICS and isinstance(operation, Create) and image.znodes.get(path) is None:
         topic = image.topic_by_name(name)
         if topic is not None and rules.delete_topic_enable:
-            return _Meaning(effects=(commands.DeleteTopic(topic_id=topic.topic_id),), stored=True)
+            return _Meaning(effects=deletion_of(image, [topic]), stored=True)
     return None
 
 

@@ -10,7 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from raftkafka.metadata import reassignment
-from raftkafka.metadata.commands import Command, DeleteTopic
+from raftkafka.metadata.commands import Command
+from raftkafka.metadata.decide.deletions import deletion_of
 from raftkafka.metadata.decide.kafka_znodes import DELETE_TOPICS, ELECT, REASSIGN, unfinished
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.znodes import formats
@@ -35,7 +36,7 @@ def upkeep(image: Image, *, delete_topic_enable: bool) -> Iterator[Command]:
         node = image.znodes.get(path)
         topic = image.topic_by_name(name)
         if topic is not None and delete_topic_enable:
-            yield DeleteTopic(topic_id=topic.topic_id)
+            yield from deletion_of(image, [topic])
         if node is not None and not node.child_count:
             yield _gone(path, node)
 

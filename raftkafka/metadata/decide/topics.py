@@ -11,9 +11,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from raftkafka.metadata.commands import CreateTopic, DeleteTopic
+from raftkafka.metadata.commands import CreateTopic
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.available_brokers import brokers_for
+from raftkafka.metadata.decide.deletions import deletion_of
 from raftkafka.metadata.decide.mirror_replicas import with_all_brokers
 from raftkafka.metadata.decide.queues import why_not_queue
 from raftkafka.metadata.decide.replica_lists import check_replicas
@@ -110,9 +111,8 @@ def decide_delete_topics(
     image: Image, request: api.DeleteTopics, *, delete_topic_enable: bool, charge: Charge = free_of_charge
 ) -> Decision:
     """Delete topics by name or by id. A topic that is named twice is refused the second time."""
-    commands: list[DeleteTopic] = []
     answers: list[api.DeletedTopic] = []
-    gone: set[TopicId] = set()
+    gone: dict[TopicId, Topic] = {}
     for wanted in sliced(request.topics):
         try:
             topic = _to_delete(image, wanted, delete_topic_enable=delete_topic_enable)
@@ -129,10 +129,10 @@ def decide_delete_topics(
                 )
             )
             continue
-        gone.add(topic.topic_id)
-        commands.append(DeleteTopic(topic_id=topic.topic_id))
+        gone[topic.topic_id] = topic
         answers.append(api.DeletedTopic(name=topic.name, topic_id=topic.topic_id))
-    return Decision(commands=tuple(commands), respond=lambda _: api.DeleteTopicsResponse(topics=tuple(answers)))
+    commands = deletion_of(image, gone.values())
+    return Decision(commands=commands, respond=lambda _: api.DeleteTopicsResponse(topics=tuple(answers)))
 
 
 @dataclass(slots=True, kw_only=True)
