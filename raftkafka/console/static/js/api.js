@@ -114,7 +114,7 @@ async function call(method, path, { body, key, signal } = {}) {
     throw new ApiError(0, "UNREACHABLE", "");
   }
   if (!response.ok) throw refusal(response, text);
-  return text === "" || response.status === 202 ? null : parse(text);
+  return text === "" ? null : parse(text);
 }
 
 function refusal(response, text) {
