@@ -181,7 +181,7 @@ async def _body(request: Request) -> bytes:
 
 
 def _json(body: bytes, kind: type) -> object:
-    if not body and kind is Nothing:
+    if not body and issubclass(kind, Nothing):
         return {}
     try:
         return json.loads(body, parse_constant=_no_constant)

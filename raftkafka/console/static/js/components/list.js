@@ -11,7 +11,7 @@ import { t } from "../i18n/texts.js";
 const PAGE = 100;
 
 /**
- * Resolves when the first answer is shown, to {element, table, search, refresh, restart}. Call `restart` when a filter of the page changes.
+ * Resolves when the first answer is shown, to {element, table, search, line, refresh, restart}. Call `restart` when a filter of the page changes.
  * `load(query)` asks the node, and `rows` names the list in its answer. `onAnswer(answer)` follows each answer that is shown.
  * `table`: the options of a Table. A column with `sort: true` is sorted by the node, which gets the column's name.
  * `search`: the label of the search field, if the list has one. `prefix` starts this list's names in the address.
@@ -88,7 +88,7 @@ export async function pagedList(signal, { title, load, rows: name, table: option
   const controls = [...actions, search];
   const body = [line, table.element, pager];
   const element = bare ? h("div", {}, h("div.bar.list-bar", {}, h("span.small.muted", {}, count), h("div.bar.end", {}, controls)), body) : card(title, body, { inside: false, note: count, actions: controls });
-  return { element, table, search, restart: () => restart(), refresh: () => line.refresh?.() };
+  return { element, table, search, line, restart: () => restart(), refresh: () => line.refresh?.() };
 }
 
 function countOf({ offset }, { total, next }, length, isAll) {
