@@ -9,13 +9,14 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Collection, Iterable
+from collections.abc import AsyncGenerator, Collection, Iterable
+from contextlib import asynccontextmanager
 from typing import Final
 
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.client.admin.configs import ConfigResource
-from raftkafka.client.admin.throttles import FOLLOWERS, LEADERS, RATES, clear_throttles
+from raftkafka.client.admin.throttles import FOLLOWERS, LEADERS, RATES, Moves, clear_throttles, set_throttles
 from raftkafka.console.clients import Clients
 from raftkafka.console.own_broker import DENIED, OwnBroker
 from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ConfigSource, ResourceType
@@ -37,6 +38,8 @@ class Throttle:
         self._topics: set[str] = set()
         self._brokers: set[int] = set()
         self._ending: asyncio.Task[None] | None = None
+        # Between a new throttle and the start of its moves, the controller reports none.
+        self._changing = asyncio.Lock()
 
     @property
     def bytes_per_s(self) -> int | None:
@@ -66,6 +69,19 @@ class Throttle:
             {each: [AlterableConfig(name=key, operation=AlterOperation.DELETE)] for each, key in changes.items()},
             validate_only=True,
         )
+
+    @asynccontextmanager
+    async def limiting(self, moves: Moves, bytes_per_s: int) -> AsyncGenerator[None]:
+        """Throttle the moves that the block starts, until no move is running. Raises RaftKafkaError."""
+        topics = {key.topic for key in moves}
+        await self.check(topics)
+        async with self._changing:
+            try:
+                await set_throttles(await self._clients.admin(), moves, bytes_per_s)
+                yield
+            finally:
+                # Also after a refusal, to clear the throttles of moves that never started.
+                self.ends_with_the_moves(topics, {node for each in moves.values() for nodes in each for node in nodes})
 
     def ends_with_the_moves(self, topics: Iterable[str], brokers: Iterable[int]) -> None:
         """Remove the throttles of these topics and of all brokers once no move is running.
@@ -104,10 +120,11 @@ class Throttle:
             brokers, self._brokers = self._brokers, set()
             try:
                 admin = await self._clients.admin()
-                moves = await admin.list_partition_reassignments()
-                if not moves:
-                    runner.progressed()
-                    await self._clear([each.name for each in await self._broker.known(topics)], brokers)
+                async with self._changing:
+                    moves = await admin.list_partition_reassignments()
+                    if not moves:
+                        runner.progressed()
+                        await self._clear([each.name for each in await self._broker.known(topics)], brokers)
                 runner.succeeded()
                 if not moves:
                     continue

@@ -12,6 +12,15 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId, PartitionIndex
 
 
+class RefusedMovesError(ApiError):
+    """The controller has refused these partitions of a request, and accepted the others. `code` is that of the first."""
+
+    def __init__(self, refused: Mapping[TopicPartition, ApiError]) -> None:
+        partition, first = next(iter(refused.items()))
+        super().__init__(first.code, f"{partition}: {first.message}")
+        self.refused = refused
+
+
 def alter_request(
     targets: Mapping[TopicPartition, Sequence[int] | None], *, timeout_ms: int, allow_replication_factor_change: bool
 ) -> api.AlterPartitionReassignments:
@@ -32,13 +41,16 @@ def alter_request(
 
 
 def check_altered(response: api.AlterPartitionReassignmentsResponse) -> None:
-    """Raises ApiError if the whole request failed, or for the first refused partition."""
+    """Raises ApiError if the whole request failed, and RefusedMovesError if partitions were refused."""
     check(response.error_code, response.error_message)
-    for topic in response.topics:
-        for each in topic.partitions:
-            if each.error_code is not ErrorCode.NONE:
-                reason = each.error_message or each.error_code.name
-                raise ApiError(each.error_code, f"{topic.name}-{each.partition}: {reason}")
+    refused = {
+        TopicPartition(topic.name, each.partition): ApiError(each.error_code, each.error_message or "")
+        for topic in response.topics
+        for each in topic.partitions
+        if each.error_code is not ErrorCode.NONE
+    }
+    if refused:
+        raise RefusedMovesError(refused)
 
 
 def list_request(partitions: Iterable[TopicPartition] | None, *, timeout_ms: int) -> api.ListPartitionReassignments:

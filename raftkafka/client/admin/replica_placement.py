@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Set as AbstractSet
 from types import MappingProxyType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from raftkafka.client.admin.refusals import is_silence
 from raftkafka.client.types import TopicPartition
@@ -27,17 +28,26 @@ class SpreadError(RaftKafkaError):
     """The partitions cannot be placed on these brokers; the message says why."""
 
 
-async def machines_of(admin: Admin) -> dict[int, str]:
-    """The machine of each broker. Empty if the controller refuses.
+class Seating(NamedTuple):
+    """The machine of each broker, and the brokers that are being drained or removed."""
+
+    machines: Mapping[int, str]
+    leaving: AbstractSet[int]
+
+
+async def seating_of(admin: Admin) -> Seating:
+    """Empty if the controller refuses.
 
     Raises ApiError if it does not respond: a placement could otherwise put all replicas on one machine.
     """
     try:
-        return {each.node_id: each.machine for each in (await admin.describe_upkeep()).machines}
+        upkeep = await admin.describe_upkeep()
     except ApiError as error:
         if is_silence(error):
             raise
-        return {}
+        return Seating({}, frozenset())
+    machines = {int(each.node_id): each.machine for each in upkeep.machines}
+    return Seating(machines, {each.node_id for each in upkeep.draining + upkeep.removing})
 
 
 def spread(
@@ -48,16 +58,21 @@ def spread(
     rack_aware: bool,
     replication_factor: int | None = None,
     machines: Mapping[int, str] = MappingProxyType({}),
+    leaving: AbstractSet[int] = frozenset(),
 ) -> dict[TopicPartition, Replicas]:
     """A proposal for every partition of the topics. Without a `replication_factor` each partition keeps its own.
 
-    Raises SpreadError: a broker is unknown or named twice, too few are named, or only some of them have a rack.
+    Raises SpreadError: a broker is unknown, `leaving` or named twice, too few are named, or only some of them have a rack.
     """
     if not wanted or len(set(wanted)) != len(wanted):
         raise SpreadError("the broker list is empty, or contains duplicate entries")
     known = {int(each.node_id): each for each in brokers}
     if unknown := [each for each in wanted if each not in known]:
         raise SpreadError(f"unknown broker(s): {', '.join(map(str, unknown))}")
+    if drained := [each for each in wanted if each in leaving]:
+        raise SpreadError(
+            f"broker {drained[0]} is being drained and takes no replicas: leave it out, or cancel its drain"
+        )
     racks = {each: known[each].rack if rack_aware else None for each in wanted}
     if None in racks.values() and len(set(racks.values())) > 1:
         raise SpreadError("not all brokers have rack information; ignore racks with --disable-rack-aware")

@@ -47,14 +47,24 @@ def moves_of(
 
 
 def topic_values(moves: Moves) -> dict[str, tuple[str, str]]:
-    """The leader-side and follower-side throttled replicas of each topic: `partition:broker,...`."""
+    """The leader-side and follower-side throttled replicas of each topic: `partition:broker,...`.
+
+    A list that is too long for a config becomes `*`, which means all replicas of the topic.
+    """
     found: dict[str, tuple[list[str], list[str]]] = {}
     for partition in sorted(moves):
         leaders, followers = found.setdefault(partition.topic, ([], []))
         sources, destinations = moves[partition]
         leaders += [f"{partition.partition}:{node}" for node in sorted(sources)]
         followers += [f"{partition.partition}:{node}" for node in sorted(destinations)]
-    return {topic: (",".join(leaders), ",".join(followers)) for topic, (leaders, followers) in found.items()}
+    return {topic: (_value(leaders), _value(followers)) for topic, (leaders, followers) in found.items()}
+
+
+def _value(replicas: Iterable[str]) -> str:
+    from raftkafka.settings.topics.accepted import LIST_CHARS_MAX
+
+    listed = ",".join(replicas)
+    return listed if len(listed) <= LIST_CHARS_MAX else "*"
 
 
 async def set_throttles(admin: Admin, moves: Moves, bytes_per_second: int) -> None:

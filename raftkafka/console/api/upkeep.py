@@ -2,28 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Mapping, Sequence
 from http import HTTPStatus
 from typing import Annotated, Final, Literal
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.console.api.errors import bad_request
-from raftkafka.console.api.reassignments import Id, PlannedMove
+from raftkafka.console.api.placements import Digest, Id, PlannedMove, changed_meanwhile, digest_of
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import INT64_MAX, Range, Says, Size
 from raftkafka.console.context import Context
-from raftkafka.model.api.upkeep import AlterUpkeepResponse, BrokerLoad, LeavingBroker
+from raftkafka.model.api.upkeep import AlterUpkeepResponse, BrokerLoad, DescribeUpkeepResponse, LeavingBroker
 from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced
+
+Action = Literal["balance", "drain", "remove"]
 
 
 @frozen
 class Goal:
-    action: Literal["balance", "drain", "remove"]
+    action: Action
     brokers: Annotated[tuple[Id, ...], Size(0, 1_000), Says("the brokers to drain or remove; none for a balance")] = ()
     throttle_bytes_per_s: Annotated[
         int | None, Range(1, INT64_MAX), Says("per broker; null keeps the current or configured rate")
     ] = None
+
+
+@frozen
+class ConfirmedGoal(Goal):
+    digest: Digest = None
 
 
 @frozen
@@ -52,6 +59,7 @@ class GoalPlan:
     bytes_to_move: int
     throttle_bytes_per_s: int | None
     warning: Annotated[str | None, Says("what the plan cannot achieve, and why")]
+    digest: Annotated[str, Says("changes with the moves, the brokers and the rate, but not with sizes")]
 
 
 @frozen
@@ -78,6 +86,7 @@ class Goals:
 @frozen
 class Withdrawal:
     brokers: Annotated[tuple[Id, ...], Size(0, 1_000), Says("the brokers to keep; none cancels the balance")] = ()
+    action: Annotated[Action | None, Says("the goal to cancel; 409 unless the controller has it now")] = None
 
 
 ROUTES: Final = Routes()
@@ -109,31 +118,49 @@ async def plan_upkeep(call: Call[NoQuery, Goal]) -> GoalPlan:
 @ROUTES.add(
     "POST", "/upkeep", "Make the controller balance the cluster, or drain or remove brokers", status=HTTPStatus.ACCEPTED
 )
-async def start_upkeep(call: Call[NoQuery, Goal]) -> GoalPlan:
-    return await _submit(call.context, call.body, validate_only=False)
+async def start_upkeep(call: Call[NoQuery, ConfirmedGoal]) -> GoalPlan:
+    context, goal = call.context, call.body
+    if goal.digest is not None and goal.digest != (await _submit(context, goal, validate_only=True)).digest:
+        raise changed_meanwhile("the cluster has changed, and this goal now has another plan")
+    return await _submit(context, goal, validate_only=False)
 
 
 @ROUTES.add("DELETE", "/upkeep", "Cancel a balance, a drain or a removal; moves that have begun still finish")
 async def cancel_upkeep(call: Call[NoQuery, Withdrawal]) -> None:
-    admin = await call.context.admin()
-    await (admin.cancel_drain(call.body.brokers) if call.body.brokers else admin.cancel_balance())
+    admin, action, brokers = await call.context.admin(), call.body.action, call.body.brokers
+    if action is not None:
+        _check_brokers(action, brokers)
+        _check_pursued(action, brokers, await admin.describe_upkeep())
+    await (admin.cancel_drain(brokers) if brokers else admin.cancel_balance())
+
+
+def _check_brokers(action: Action, brokers: Sequence[int]) -> None:
+    if (action == "balance") == bool(brokers):
+        raise bad_request(f"body.brokers: {action} takes {'no brokers' if brokers else 'at least one broker'}")
+
+
+def _check_pursued(action: Action, brokers: Sequence[int], goals: DescribeUpkeepResponse) -> None:
+    """One request cancels both a drain and a removal, and a drain may have become a removal."""
+    if action == "balance" and not goals.balancing:
+        raise changed_meanwhile("the balance has ended")
+    pursued, what = (goals.draining, "drained") if action == "drain" else (goals.removing, "removed")
+    if others := set(brokers) - {each.node_id for each in pursued}:
+        raise changed_meanwhile(f"broker {min(others)} is no longer being {what}, or has another goal")
 
 
 async def _submit(context: Context, goal: Goal, *, validate_only: bool) -> GoalPlan:
-    if (goal.action == "balance") == bool(goal.brokers):
-        raise bad_request(
-            f"body.brokers: {goal.action} takes {'no brokers' if goal.brokers else 'at least one broker'}"
-        )
+    _check_brokers(goal.action, goal.brokers)
     admin, rate = await context.admin(), goal.throttle_bytes_per_s or 0
     if goal.action == "balance":
         plan = await admin.balance_cluster(throttled_rate=rate, validate_only=validate_only)
     else:
         ask = admin.drain_brokers if goal.action == "drain" else admin.remove_brokers
         plan = await ask(goal.brokers, throttled_rate=rate, validate_only=validate_only)
-    return await in_slices(_plan, plan, {each.name for each in await context.broker.topics()})
+    return await in_slices(_plan, plan, {each.name: each.topic_id for each in await context.broker.topics()})
 
 
-def _plan(plan: AlterUpkeepResponse, shown: Collection[str]) -> GoalPlan:
+def _plan(plan: AlterUpkeepResponse, shown: Mapping[str, bytes]) -> GoalPlan:
+    """`shown` has the ids of the topics that the caller may describe."""
     brokers = [
         BrokerInPlan(
             id=each.node_id,
@@ -156,6 +183,8 @@ def _plan(plan: AlterUpkeepResponse, shown: Collection[str]) -> GoalPlan:
         for each in sliced(plan.moves)
         if each.topic in shown
     ]
+    seats = [(each.id, each.voter, each.after.replicas, each.after.leaders) for each in brokers]
+    listed = [(shown[each.topic], each.partition, each.before, each.after) for each in sliced(moves)]
     return GoalPlan(
         brokers=tuple(brokers),
         assignments=tuple(moves),
@@ -164,6 +193,7 @@ def _plan(plan: AlterUpkeepResponse, shown: Collection[str]) -> GoalPlan:
         bytes_to_move=plan.copy_bytes,
         throttle_bytes_per_s=plan.throttled_rate or None,
         warning=plan.warning,
+        digest=digest_of([(plan.move_count, plan.copy_count, plan.throttled_rate), *seats, *listed]),
     )
 
 

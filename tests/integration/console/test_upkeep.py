@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest_asyncio
 
 from raftkafka.client import Admin, Producer
@@ -50,6 +52,19 @@ async def test_a_broker_is_drained_gets_its_share_again_and_is_removed(operator)
         return sum(3 in each.replica_nodes for each in (await cluster.topic("orders")).partitions)
 
     await operator.open("/upkeep")
+    await plan(operator, "drain", 3, limit="0")
+    await page.get_by_text("must be a number above 0.").wait_for()
+    await plan(operator, "drain", 3, limit="0.01")
+    await page.reload()
+    await operator.button("Show the plan").click()
+    await page.get_by_text("limit 10.2 KiB/s per broker").wait_for()
+    operator.expected_statuses.add(409)
+    await cluster.create_topic("late", replicas=2)
+    await operator.button("Run").click()
+    await page.get_by_text("The cluster has changed, so nothing was started.").wait_for()
+    async with Admin(cluster.bootstrap) as admin:
+        assert not (await admin.describe_upkeep()).draining
+        await admin.delete_topics(["late"])
     await plan(operator, "drain", 3, limit="0.01")
     assert "4 → 0" in await operator.row("Brokers before and after", "3").inner_text()
     await operator.screenshot("plan")
@@ -62,10 +77,17 @@ async def test_a_broker_is_drained_gets_its_share_again_and_is_removed(operator)
     await page.get_by_text("Broker 3 is drained").wait_for()
     assert await held() == 0
 
+    await operator.open("/reassign")
+    drained = page.get_by_role("checkbox", name=re.compile(r"^3 .* draining$"))
+    assert not await drained.is_checked()
+    await operator.open("/upkeep")
+
     await operator.row(GOALS, "draining-3").get_by_role("button").click()
+    await operator.says("A balance refills broker 3.")
     await page.get_by_text("The controller has no goal.").wait_for()
     await plan(operator, "balance")
     assert "0 → 4" in await operator.row("Brokers before and after", "3").inner_text()
+    await page.get_by_text("Broker 3 is empty, and this balance fills it.").wait_for()
     await operator.button("Run").click()
     async with Admin(cluster.bootstrap) as admin:
 

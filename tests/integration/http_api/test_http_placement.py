@@ -126,7 +126,7 @@ async def test_a_limit_goes_with_the_moves_it_was_set_for(cluster: Cluster) -> N
         return len(await limits()) == 2 + 2 * 2
 
     await eventually(is_limited, "both replicas and both brokers are limited")
-    assert await browser.change("DELETE", "/reassignments", {}) == {"cancelled": 1}
+    assert await browser.change("DELETE", "/reassignments", {}) == {"cancelled": 1, "ended": []}
     await eventually(is_free, "the limit goes with the move that was cancelled")
     await eventually(nothing_is_left, "no limit is left")
 
@@ -146,3 +146,90 @@ async def test_a_limit_goes_with_the_moves_it_was_set_for(cluster: Cluster) -> N
     await browser.change("DELETE", "/reassignments/throttle")
     assert (await browser.get("/reassignments"))["throttle_bytes_per_s"] is None
     await eventually(nothing_is_left, "no limit is left")
+
+
+async def test_a_step_is_refused_unless_its_subject_is_as_shown(cluster: Cluster) -> None:
+    await cluster.create_topic("t", partitions=2, replicas=2)
+    browser = await asyncio.to_thread(Browser, cluster, 1)
+
+    async def refusal(method: str, path: str, body: dict[str, Any]) -> tuple[int, str]:
+        status, answer = await browser.ask(method, path, body)
+        return status, answer["error"]["code"]
+
+    async def move(*replicas: list[int], **more: Any) -> Any:
+        rows = [{"topic": "t", "partition": at, "replicas": each} for at, each in enumerate(replicas)]
+        return await browser.change("POST", "/reassignments", {"assignments": rows, **more})
+
+    async def is_at_rest() -> bool:
+        return bool((await browser.get("/reassignments"))["total"] == 0)
+
+    changed, recreated = (409, "CHANGED_MEANWHILE"), (409, "INCONSISTENT_TOPIC_ID")
+    await move([1, 2], [1, 2])
+    await eventually(is_at_rest, "t lies on 1 and 2")
+    await browser.change("POST", "/elections/preferred", {})
+
+    # A reassignment
+    plan = await browser.change("POST", "/reassignments/plan", {"topics": ["t"], "brokers": [2, 3]})
+    rows = [
+        {name: each[name] for name in ("topic", "topic_id", "partition", "before")} | {"replicas": each["after"]}
+        for each in plan["assignments"]
+    ]
+    assert await refusal("POST", "/reassignments", {"assignments": [rows[0] | {"topic_id": "00"}]}) == recreated
+    await browser.change("POST", "/reassignments", {"assignments": rows, "validate_only": True})
+    started = await move([1, 7], [2, 1], list_refused=True)
+    assert started["partitions"] == 1
+    assert [(each["partition"], each["error"]) for each in started["refused"]] == [(0, "INVALID_REPLICA_ASSIGNMENT")]
+    assert await refusal("POST", "/reassignments", {"assignments": rows}) == changed
+    assert [each["replicas"] for each in (await browser.get("/topics/t"))["partitions"]] == [[1, 2], [2, 1]]
+
+    # An election
+    first = await browser.change("POST", "/elections/plan", {"topics": ["t", "nowhere"]})
+    assert (first["total"], first["unknown_topics"]) == (1, ["nowhere"])
+    await move([2, 1], [2, 1])
+    assert await refusal("POST", "/elections/preferred", {"topics": ["t"], "digest": first["digest"]}) == changed
+    named = {"partitions": [{"topic": "t", "partition": 0, "preferred": 1}]}
+    assert await refusal("POST", "/elections/preferred", named) == changed
+    page = await browser.change("POST", "/elections/plan", {"limit": 1, "descending": True})
+    assert (page["total"], [each["partition"] for each in page["partitions"]]) == (2, [1])
+    found = await browser.change("POST", "/elections/plan", {"search": "T-0"})
+    elected = await browser.change("POST", "/elections/preferred", {"search": "T-0", "digest": found["digest"]})
+    assert elected == {"results": [{"topic": "t", "partition": 0, "error": None}]}
+
+    # A goal of the controller
+    drain = {"action": "drain", "brokers": [3]}
+    stale = (await browser.change("POST", "/upkeep/plan", drain))["digest"]
+    await cluster.create_topic("u", replicas=2)
+    assert await refusal("POST", "/upkeep", drain | {"digest": stale}) == changed
+    assert (await browser.get("/upkeep"))["draining"] == []
+    digest = (await browser.change("POST", "/upkeep/plan", drain))["digest"]
+    await browser.change("POST", "/upkeep", drain | {"digest": digest})
+    status, answer = await browser.ask("POST", "/reassignments/plan", {"topics": ["t"], "brokers": [1, 2, 3]})
+    assert (status, "broker 3 is being drained" in answer["error"]["message"]) == (400, True)
+    assert await refusal("DELETE", "/upkeep", {"action": "remove", "brokers": [3]}) == changed
+    assert await refusal("DELETE", "/upkeep", {"action": "balance"}) == changed
+    await browser.change("DELETE", "/upkeep", drain)
+    await eventually(is_at_rest, "the moves of the drain have ended")
+
+    # Moves that cannot finish
+    await asyncio.to_thread(cluster.kill, 3)
+    await eventually(lambda: is_fenced(browser, 3), "broker 3 is fenced")
+    await move([2, 3], [2, 3])
+    moving = await browser.get("/reassignments?offset=1&limit=1")
+    assert (moving["total"], [(each["partition"], each["bytes_done"]) for each in moving["partitions"]]) == (
+        2,
+        [(1, None)],
+    )
+    plan = await browser.change("POST", "/reassignments/plan", {"topics": ["t"], "brokers": [1, 2, 3]})
+    assert [(each["before"], len(each["after"])) for each in plan["assignments"]] == [([2, 3], 2)] * 2
+    shown = {"topic": "t", "partition": 0, "target": [2, 3]}
+    assert await refusal("DELETE", "/reassignments", {"partitions": [shown | {"target": [1, 3]}]}) == changed
+    cancelled = await browser.change(
+        "DELETE", "/reassignments", {"partitions": [shown, {"topic": "u", "partition": 0}]}
+    )
+    assert (cancelled["cancelled"], [each["topic"] for each in cancelled["ended"]]) == (1, ["u"])
+
+
+async def is_fenced(browser: Browser, broker: int) -> bool:
+    return any(
+        each["id"] == broker and each["state"] != "online" for each in (await browser.get("/cluster"))["brokers"]
+    )

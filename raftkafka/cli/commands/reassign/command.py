@@ -85,7 +85,7 @@ def generate(
     Prints a FILE for `rk reassign execute` and moves nothing. With --json, the output includes the current replicas.
     `rk cluster balance` evens out all topics together, and also weighs their sizes.
     """
-    from raftkafka.client.admin.replica_placement import SpreadError, machines_of, spread
+    from raftkafka.client.admin.replica_placement import SpreadError, seating_of, spread
     from raftkafka.operations.text_formats.reassignments import as_file, assignment_of
 
     try:
@@ -96,8 +96,10 @@ def generate(
     async def propose(admin: Admin) -> tuple[str, str]:
         described = await admin.describe_topics(list(dict.fromkeys(topics)))
         cluster = await admin.describe_cluster()
-        machines = await machines_of(admin)
-        proposed = spread(described, cluster.brokers, wanted, rack_aware=not disable_rack_aware, machines=machines)
+        machines, leaving = await seating_of(admin)
+        proposed = spread(
+            described, cluster.brokers, wanted, rack_aware=not disable_rack_aware, machines=machines, leaving=leaving
+        )
         return as_file(assignment_of(described)), as_file(proposed)
 
     try:

@@ -176,7 +176,7 @@ async def _act(action: str, parsed: Parsed) -> None:
 
 
 async def _generate(admin: Admin, parsed: Parsed) -> None:
-    from raftkafka.client.admin.replica_placement import machines_of, spread
+    from raftkafka.client.admin.replica_placement import seating_of, spread
     from raftkafka.operations.text_formats import json_file
     from raftkafka.operations.text_formats.reassignments import as_file, assignment_of, parse_topics
 
@@ -188,12 +188,14 @@ async def _generate(admin: Admin, parsed: Parsed) -> None:
         raise UsageError(f"Cannot parse argument '{brokers}' of option broker-list") from None
     described = await admin.describe_topics(topics)
     cluster = await admin.describe_cluster()
+    machines, leaving = await seating_of(admin)
     proposed = spread(
         described,
         cluster.brokers,
         wanted,
         rack_aware=not parsed.has("disable-rack-aware"),
-        machines=await machines_of(admin),
+        machines=machines,
+        leaving=leaving,
     )
     sys.stdout.write(
         f"Current partition replica assignment\n{as_file(assignment_of(described))}\n\n"

@@ -23,3 +23,10 @@ def test_sources_and_destinations() -> None:
     assert moves == {T0: ({1, 2}, {3}), T1: ({1, 2}, set()), U0: ({1, 2}, {4})}
     assert topic_values(moves) == {"t": ("0:1,0:2,1:1,1:2", "0:3"), "u": ("0:1,0:2", "0:4")}
     assert moves_of(ongoing, {}, {}) == {U0: ({1, 2}, {3})}
+
+
+def test_a_list_that_no_config_can_hold_becomes_all_replicas() -> None:
+    moves = {
+        TopicPartition("t", each): (frozenset({1, 2}), frozenset({3} if each == 0 else ())) for each in range(3_000)
+    }
+    assert topic_values(moves) == {"t": ("*", "0:3")}

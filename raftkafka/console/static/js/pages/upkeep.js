@@ -1,25 +1,28 @@
 // Balance, drain and remove: plan a goal, give it to the controller, watch it, cancel it.
 
-import { brokerIds, button, card, field, head, pill, tile, topicLink } from "../components/parts.js";
+import { ask, del, get, post } from "../api.js";
+import { brokerIds, button, card, field, head, pill, tile } from "../components/parts.js";
 import { bytes, bytesRate, number } from "../format.js";
-import { confirmByName } from "../components/dialog.js";
-import { del, get, post } from "../api.js";
 import { h, put } from "../dom.js";
+import { hasChanged, idsOf, nameOf, partitionColumns, planSearch, rateField, rateOf } from "../components/moves.js";
 import { problem, say, sayProblem } from "../components/notice.js";
 import { Table } from "../components/table.js";
+import { brokerPicker } from "../components/picker.js";
+import { confirmByName } from "../components/dialog.js";
 import { keepFresh } from "../fresh.js";
-import { picker } from "../components/picker.js";
+import { remember } from "../router.js";
 import { t } from "../i18n/texts.js";
 
 const WATCH_MS = 1_000;
 const ACTIONS = ["balance", "drain", "remove"];
+const ACTION_OF = { balancing: "balance", draining: "drain", drained: "drain", removing: "remove" };
 
-export async function open({ root, signal, title }) {
+export async function open({ root, query, signal, title }) {
   title(t("nav.upkeep"));
-  const goals = new Table({ label: t("upkeep.goals"), key: (row) => row.key, columns: goalColumns((row) => cancel(row).catch(sayProblem)), short: true, empty: t("upkeep.idle") });
+  const goals = new Table({ label: t("upkeep.goals"), key: (row) => row.key, columns: goalColumns(cancel), short: true, empty: t("upkeep.idle") });
   const note = h("span");
   const progress = h("div.stack.maybe");
-  const form = planner(() => line.refresh());
+  const form = planner(query, signal, () => line.refresh());
   const line = await keepFresh(signal, async () => {
     const [found, cluster] = await Promise.all([get("/upkeep", {}, signal), get("/cluster", {}, signal)]);
     goals.setRows(goalRows(found));
@@ -27,10 +30,12 @@ export async function open({ root, signal, title }) {
     put(progress, found.moving + found.queued ? tiles(found) : null, found.waiting_for === null ? null : h("p.verdict.warn", {}, t("upkeep.waiting", { what: found.waiting_for })), warning(found));
     form.offer(cluster.brokers);
   }, { every_ms: WATCH_MS });
-  async function cancel({ id }) {
+  async function cancel({ id, kind }) {
     try {
-      await del("/upkeep", { brokers: id === null ? [] : [id] });
-      say(t("upkeep.cancelled"));
+      await del("/upkeep", { action: ACTION_OF[kind], brokers: id === null ? [] : [id] });
+      say(id === null ? t("upkeep.cancelled") : `${t("upkeep.cancelled")} ${t("upkeep.refill", { id })}`);
+    } catch (error) {
+      sayProblem(hasChanged(error) ? t("upkeep.cancel.changed") : error);
     } finally {
       line.refresh();
     }
@@ -65,74 +70,78 @@ function tiles(found) {
 }
 
 /** `offer(brokers)` keeps the choice of brokers current. A change of the form discards the plan, so that Run starts what is shown. */
-function planner(onRun) {
+function planner(query, signal, onRun) {
   const result = h("div.maybe");
-  const choice = h("div");
-  const brokers = h("div.field", { hidden: true }, h("span.label", {}, t("nav.brokers")), choice);
-  const explanation = h("p.muted", {}, t("upkeep.text.balance"));
-  const action = field(t("upkeep.goal"), { options: ACTIONS.map((each) => [each, t(`upkeep.action.${each}`)]), onchange: () => {
+  const picker = brokerPicker(idsOf(query.brokers), changed);
+  const brokers = h("div.field", {}, h("span.label", {}, t("nav.brokers")), picker.element);
+  const explanation = h("p.muted");
+  const action = field(t("upkeep.goal"), { value: query.goal, options: ACTIONS.map((each) => [each, t(`upkeep.action.${each}`)]), onchange: changed });
+  const limit = rateField({ value: Number(query.limit) > 0 ? String(Number(query.limit)) : "", placeholder: t("upkeep.default_rate"), oninput: changed });
+  const show = button(t("upkeep.show"), () => plan(), { kind: "primary" });
+  const chosen = () => (brokers.hidden ? [] : picker.chosen());
+  let edits = 0;
+
+  function explain() {
     brokers.hidden = action.input.value === "balance";
     put(explanation, t(`upkeep.text.${action.input.value}`));
-  } });
-  const throttle = field(t("reassign.throttle"), { type: "number", min: "0.001", step: "any", placeholder: t("upkeep.default_rate") });
-  let picked = picker([], []);
-  let offered = "";
-  let edits = 0;
-  const show = button(t("upkeep.show"), async () => {
-    if (!throttle.input.reportValidity()) return;
-    const goal = { action: action.input.value, brokers: brokers.hidden ? [] : picked.chosen(), throttle_bytes_per_s: throttle.input.value === "" ? null : Math.round(Number(throttle.input.value) * 1024 * 1024) };
-    if (!brokers.hidden && !goal.brokers.length) {
-      put(result, problem(t("upkeep.choose")));
-      return;
-    }
+  }
+
+  function changed() {
+    edits += 1;
+    put(result);
+    explain();
+    remember({ goal: brokers.hidden ? null : action.input.value, brokers: chosen().join(","), limit: limit.input.value });
+  }
+
+  /** `why` stands above the plan. */
+  async function plan(why = null) {
     const asked = edits;
+    put(result, why);
     show.disabled = true;
     try {
-      const plan = await post("/upkeep/plan", goal);
-      if (asked === edits) put(result, preview(goal, plan, () => {
-        put(result);
-        onRun();
-      }));
+      const goal = { action: action.input.value, brokers: chosen(), throttle_bytes_per_s: rateOf(limit) };
+      if (!brokers.hidden && !goal.brokers.length) throw new Error(t("upkeep.choose"));
+      const found = await ask("/upkeep/plan", goal, signal);
+      if (asked === edits) put(result, h("div.stack", {}, why, preview(goal, found, () => start({ ...goal, digest: found.digest }))));
     } catch (error) {
-      put(result, problem(error));
+      if (asked === edits) put(result, problem(error));
     } finally {
       show.disabled = false;
     }
-  }, { kind: "primary" });
-  const inputs = h("div.stack", { oninput: () => {
-    edits += 1;
-    put(result);
-  } }, h("div.fields", {}, action, throttle), explanation, brokers);
-  function offer(all) {
-    const entries = all.map(({ id, host, port, state }) => [id, `${id} · ${host}:${port} · ${t(`broker.${state}`)}`]);
-    if (entries.join() === offered) return;
-    offered = entries.join();
-    picked = picker(entries, picked.chosen());
-    put(choice, picked.element);
   }
-  return { offer, element: card(t("reassign.plan"), h("div.stack", {}, inputs, h("div.bar", {}, show), result)) };
+
+  async function start(goal) {
+    const asked = edits;
+    try {
+      await post("/upkeep", goal);
+    } catch (error) {
+      if (!hasChanged(error)) throw error;
+      return plan(problem(t("upkeep.changed")));
+    }
+    say(t("upkeep.started"));
+    if (asked === edits) put(result);
+    return onRun();
+  }
+
+  explain();
+  return { offer: picker.offer, element: card(t("reassign.plan"), h("div.stack", {}, h("div.fields", {}, action, limit), explanation, brokers, h("div.bar", {}, show), result)) };
 }
 
-function preview(goal, plan, onStarted) {
+function preview(goal, plan, start) {
   if (goal.action === "balance" && plan.partitions === 0) return warning(plan) ?? h("p.verdict", {}, t("upkeep.balanced"));
   const loads = new Table({ label: t("upkeep.loads"), key: (row) => row.id, columns: loadColumns(), short: true });
   loads.setRows(plan.brokers);
-  const moves = new Table({ label: t("reassign.preview"), key: (row) => `${row.topic}-${row.partition}`, columns: moveColumns(), short: true });
-  moves.setRows(plan.assignments);
   const voters = plan.brokers.filter(({ voter }) => voter);
   const lost = goal.action === "remove" ? voters.filter(({ id }) => goal.brokers.includes(id)) : [];
+  const filled = goal.action === "balance" ? plan.brokers.filter(({ before, after }) => before.replicas === 0 && after.replicas > 0) : [];
   const line = h("div.maybe");
-  async function start() {
-    await post("/upkeep", goal);
-    say(t("upkeep.started"));
-    onStarted();
-  }
   const run = button(t("reassign.run"), async () => {
     if (goal.action === "remove") {
       confirmByName({ title: t("upkeep.action.remove"), text: t("upkeep.text.remove"), name: goal.brokers.join(","), label: t("upkeep.confirm"), action: t("upkeep.action.remove"), run: start });
       return;
     }
     run.disabled = true;
+    put(line);
     await start().catch((error) => put(line, problem(error)));
     run.disabled = false;
   }, { kind: "primary" });
@@ -140,7 +149,18 @@ function preview(goal, plan, onStarted) {
     h("h3", {}, t("reassign.preview.note", { count: plan.partitions, bytes: bytes(plan.bytes_to_move) }), plan.copies && plan.throttle_bytes_per_s ? ` · ${t("reassign.limited", { rate: bytesRate(plan.throttle_bytes_per_s) })}` : null),
     warning(plan),
     lost.length ? h("p.verdict.warn", {}, t("upkeep.voters", { before: voters.length, after: voters.length - lost.length })) : null,
-    h("div.card", {}, loads.element), plan.assignments.length ? h("div.card", {}, moves.element) : null, line, h("div.bar", {}, run));
+    filled.map(({ id }) => h("p.verdict.calm", {}, t("upkeep.fills", { id }))),
+    h("div.card", {}, loads.element),
+    plan.assignments.length < plan.partitions ? h("p.verdict.calm", {}, t("upkeep.unlisted", { listed: number(plan.assignments.length), total: number(plan.partitions) })) : null,
+    plan.assignments.length ? moves(plan.assignments) : null, line, h("div.bar", {}, run));
+}
+
+function moves(rows) {
+  const table = new Table({ label: t("reassign.preview"), key: nameOf, columns: moveColumns(), short: true, empty: t("reassign.no_rows") });
+  const list = () => table.setRows(search.pick(rows));
+  const search = planSearch(list);
+  list();
+  return h("div.card", {}, h("div.bar.list-bar", {}, search.count, h("div.bar.end", {}, search.input)), table.element);
 }
 
 function loadColumns() {
@@ -156,8 +176,7 @@ function loadColumns() {
 
 function moveColumns() {
   return [
-    { name: "topic", title: t("topic"), width: "minmax(90px, 1.6fr)", show: (row) => topicLink(row.topic), sort: (row) => row.topic },
-    { name: "partition", title: t("partition.short"), right: true, width: "34px", show: (row) => number(row.partition), sort: (row) => row.partition },
+    ...partitionColumns(),
     { name: "before", title: t("reassign.before"), width: "minmax(90px, 1fr)", show: (row) => brokerIds(row.before) },
     { name: "after", title: t("reassign.after"), width: "minmax(90px, 1fr)", show: (row) => brokerIds(row.after) },
     { name: "bytes", title: t("reassign.bytes"), right: true, width: "90px", show: (row) => bytes(row.bytes_to_move), sort: (row) => row.bytes_to_move },
