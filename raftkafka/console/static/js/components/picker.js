@@ -29,7 +29,7 @@ export function brokerPicker(chosen, onChange) {
     element: list,
     chosen: () => entries.map(([id]) => id).filter((id) => picked.has(id)),
     offer(brokers) {
-      const now = brokers.map(({ id, host, port, state, draining }) => [id, [id, `${host}:${port}`, t(`broker.${state}`), ...(draining ? [t("picker.draining")] : [])].join(" · ")]);
+      const now = brokers.map(({ id, host, port, state, draining }) => [id, [id, `${host}:${port}`, t(`broker.${state}`), ...(draining ? [t("broker.draining")] : [])].join(" · ")]);
       if (now.join() === entries.join()) return;
       entries = now;
       put(list, entries.map(([id, text]) => box(picked, id, text, onChange)));
@@ -96,7 +96,7 @@ export async function topicPicker(signal, chosen, onChange) {
 
   filter.hidden = true;
   const line = await keepFresh(signal, load, { touches: () => false }); // a reassignment changes topics, but not their names
-  return { element: h("div.stack", {}, filter, line, list, h("div.bar", {}, count, more, all, none)), chosen: () => [...picked] };
+  return { element: h("div.stack", {}, filter, h("div", {}, line, list), h("div.bar", {}, count, more, all, none)), chosen: () => [...picked] };
 }
 
 async function matching(search, most, signal) {
