@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from raftkafka.broker.turns import in_reserved_slices, in_slices
 from raftkafka.metadata import snapshot
@@ -19,6 +20,7 @@ from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.command_codec import UnknownCommandError, decode
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.znodes.draft import Outcome
+from raftkafka.model.api.history import Deletion
 from raftkafka.model.errors import CorruptionError, ErrorCode
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.ids import NodeId, RaftIndex, TopicId
@@ -26,6 +28,8 @@ from raftkafka.model.rights import CLUSTER_NAME, OPERATIONS_OF, AclResourceType
 from raftkafka.model.slices import sliced
 
 _log = logging.getLogger("raftkafka.metadata")
+
+DELETIONS_MAX: Final = 10_000
 
 Listener = Callable[[Image, Changes], None]
 OutcomeListener = Callable[[RaftIndex, tuple[Outcome, ...]], None]
@@ -88,6 +92,8 @@ class MetadataStore:
         self._features = features
         self.image: Image = Image.empty()
         self.applied_index = RaftIndex(0)
+        self.deletions: deque[Deletion] = deque(maxlen=DELETIONS_MAX)
+        """Those of the entries that were applied here. A snapshot has none."""
         self._listeners: list[Listener] = []
         self._outcome_listeners: list[OutcomeListener] = []
         self._waiters: dict[asyncio.Future[None], Callable[[Image], bool]] = {}
@@ -122,6 +128,9 @@ class MetadataStore:
         """Apply one Raft entry (a list of metadata commands); the first refusal among them is the result."""
         applied = self._applying.take(self.image, index, command)
         self._check_level(applied.image)
+        for topic_id in applied.changes.topics_deleted:
+            if (topic := self.image.topics.get(topic_id)) is not None:
+                self.deletions.append(Deletion(applied.image.time_ms, topic.name, len(topic.partitions)))
         self.image = applied.image
         self.applied_index = index
         if applied.error is not ErrorCode.NONE:

@@ -8,10 +8,11 @@ clusters.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from collections.abc import Set as AbstractSet
 from typing import Any, Final
 
 from raftkafka.metadata import commands
-from raftkafka.metadata.image import Event, PartitionState, Stamp
+from raftkafka.metadata.image import Broker, Event, PartitionState, Stamp
 from raftkafka.model.api.history import PartitionCause
 from raftkafka.model.ids import NO_NODE, NodeId
 
@@ -68,13 +69,44 @@ def event_of(
     command: commands.Command | None,
     stamp: Stamp,
     controller_epoch: int,
+    brokers: Mapping[NodeId, Broker],
+    leaving: AbstractSet[NodeId],
 ) -> Event:
-    """The event that records the command's effect on a partition."""
+    """The event that records the command's effect on a partition. `leaving` are the brokers that are being drained."""
     cause_of = None if command is None else _CAUSES.get(type(command))
     cause, node_id = _UNKNOWN if cause_of is None else cause_of(command, before)
+    if before is not None and cause in (PartitionCause.LEADER_REPORTED, PartitionCause.REASSIGNMENT):
+        cause, node_id = _move(before, after, leaving) or _return(before, after, brokers) or (cause, node_id)
     return Event(
         stamp.time_ms, cause, node_id, after.leader, after.leader_epoch, after.isr, stamp.zxid, controller_epoch
     )
+
+
+def _move(before: PartitionState, after: PartitionState, leaving: AbstractSet[NodeId]) -> _Cause | None:
+    """A reassignment goes on when the leader reports a new replica as in sync. Its node is the broker that is drained."""
+    removed = set(before.replicas) - set(after.replicas)
+    if not removed and (set(after.isr) - set(before.isr)).isdisjoint(before.adding):
+        return None
+    return PartitionCause.REASSIGNMENT, min(leaving & {*removed, *after.removing}, default=NO_NODE)
+
+
+def _return(before: PartitionState, after: PartitionState, brokers: Mapping[NodeId, Broker]) -> _Cause | None:
+    """A replica joins the ISR for the first time since its broker was unfenced. One that only lagged has not been away."""
+    for node_id in after.isr:
+        left = _left_isr(before.history, node_id)
+        if left is not None and node_id in brokers and left.zxid <= brokers[node_id].unfenced.zxid:
+            return PartitionCause.BROKER_BACK, node_id
+    return None
+
+
+def _left_isr(history: tuple[Event, ...], node_id: NodeId) -> Event | None:
+    """The event since which the replica has not been in sync. None if it is in sync."""
+    left = None
+    for event in reversed(history):
+        if node_id in event.isr:
+            break
+        left = event
+    return left
 
 
 def remembered(history: tuple[Event, ...], event: Event, room: int) -> tuple[Event, ...]:

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from raftkafka.client.admin.replica_advice import Advice
-from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionCause, PartitionEvent
+from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionCause, PartitionEvent, PastEvent
 from raftkafka.model.ids import NO_NODE
 
 _WORDS: Final = {
@@ -22,9 +22,10 @@ _WORDS: Final = {
     PartitionCause.UNCLEAN_ELECTION: "an operator requested an unclean election",
     PartitionCause.REPLICA_DAMAGED: "the replica on broker {node} is damaged",
     PartitionCause.REPLICA_OFFLINE: "the replica on broker {node} is offline",
-    PartitionCause.REASSIGNMENT: "a reassignment was started, changed or cancelled",
+    PartitionCause.REASSIGNMENT: "a reassignment changed the replicas",
     PartitionCause.CONFIGS: "configs were changed",
 }
+_DRAINED: Final = "broker {node} was drained by a reassignment"
 _UNKNOWN: Final = "an event occurred that this version does not know"
 
 
@@ -100,7 +101,7 @@ def _why_not_in_sync(told: DescribePartitionHistoryResponse, node_id: int) -> st
     return f"it left at {at(left.time_ms)}, because {cause_words(left)}"
 
 
-def changes(before: PartitionEvent | None, event: PartitionEvent) -> Iterator[str]:
+def changes(before: PastEvent | None, event: PastEvent) -> Iterator[str]:
     """Describe the changes that the event made."""
     leads = f"broker {event.leader} leads" if event.leader != NO_NODE else "no leader"
     if before is None or before.leader_epoch != event.leader_epoch:
@@ -116,8 +117,10 @@ def changes(before: PartitionEvent | None, event: PartitionEvent) -> Iterator[st
     yield f"in sync {_nodes(event.isr)}"
 
 
-def cause_words(event: PartitionEvent) -> str:
+def cause_words(event: PastEvent) -> str:
     """The cause of the event, as text."""
+    if event.cause == PartitionCause.REASSIGNMENT and event.node_id != NO_NODE:
+        return _DRAINED.format(node=event.node_id)
     return _WORDS.get(known_cause(event.cause), _UNKNOWN).format(node=event.node_id)
 
 

@@ -41,7 +41,13 @@ def _history(draft: Draft, before: PartitionState | None, after: PartitionState)
     event = draft.events.get(alike)
     if event is None:
         event = draft.events[alike] = event_of(
-            before, after, command=draft.command, stamp=draft.stamp, controller_epoch=draft.controller_epoch
+            before,
+            after,
+            command=draft.command,
+            stamp=draft.stamp,
+            controller_epoch=draft.controller_epoch,
+            brokers=draft.brokers,
+            leaving=draft.upkeep.leaving,
         )
     return remembered(() if before is None else before.history, event, draft.events_max)
 

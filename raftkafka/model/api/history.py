@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from enum import IntEnum
-from typing import Annotated, ClassVar, Final
+from typing import Annotated, ClassVar, Final, NamedTuple, Protocol
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.facts import Effect, Facts, SentBy, ServedBy
@@ -59,6 +59,36 @@ class PartitionEvent:
     leader: NodeId
     leader_epoch: LeaderEpoch
     isr: tuple[NodeId, ...]
+
+
+class PastEvent(Protocol):
+    """A `PartitionEvent`, or the event in the metadata image from which it is made."""
+
+    @property
+    def time_ms(self) -> int: ...
+
+    @property
+    def cause(self) -> int: ...
+
+    @property
+    def node_id(self) -> NodeId: ...
+
+    @property
+    def leader(self) -> NodeId: ...
+
+    @property
+    def leader_epoch(self) -> LeaderEpoch: ...
+
+    @property
+    def isr(self) -> tuple[NodeId, ...]: ...
+
+
+class Deletion(NamedTuple):
+    """The end of a topic, and of its partitions' histories. The time is the controller's."""
+
+    time_ms: int
+    topic: str
+    partitions: int
 
 
 @frozen

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+import pytest
+
 from raftkafka.metadata import snapshot
 from raftkafka.metadata.command_codec import decode, encode_checked, entries_of
 from raftkafka.metadata.commands import ChangePartition, NoteTime
 from raftkafka.metadata.history import EVENTS_MAX, EVENTS_OF_MANY_MAX, MANY_PARTITIONS, room_for
+from raftkafka.metadata.upkeep import Upkeep
 from raftkafka.model.api.history import PartitionCause as Cause
 from raftkafka.model.ids import TimestampMs
 
@@ -25,12 +30,38 @@ def test_every_change_is_remembered_with_its_cause(cluster):
         ("CREATED", -1),
         ("BROKER_SILENT", 1),
         ("LEADER_REPORTED", 2),
-        ("LEADER_REPORTED", 2),
+        ("BROKER_BACK", 1),
         ("PREFERRED_ELECTION", 1),
     ]
     now = cluster.partition("t")
     last = now.history[-1]
     assert (last.leader, last.leader_epoch, last.isr) == (now.leader, now.leader_epoch, now.isr)
+
+
+def test_a_broker_comes_back_once_and_a_follower_that_only_lagged_does_not(cluster):
+    cluster.create("t", (1, 2, 3))
+    cluster.start(3, incarnation=9)
+    for isr in ((1, 2, 3), (1, 2), (1, 2, 3)):
+        cluster.change("t", isr=cluster.isr(*isr))
+    assert causes(cluster)[1:] == [("BROKER_RESTARTED", 3), ("BROKER_BACK", 3), *[("LEADER_REPORTED", 1)] * 2]
+
+
+@pytest.mark.parametrize(("draining", "named"), [((), -1), ((2,), 2), ((1,), -1)])
+def test_a_move_is_the_cause_when_its_new_replica_is_in_sync(cluster, draining, named):
+    cluster.create("t", (1, 2))
+    cluster.image = replace(cluster.image, upkeep=Upkeep(draining=draining))
+    cluster.reassign("t", (1, 3))
+    cluster.change("t", isr=cluster.isr(1))
+    cluster.change("t", isr=cluster.isr(1, 3))
+    assert causes(cluster)[1:] == [("LEADER_REPORTED", 1), ("REASSIGNMENT", named)]
+
+
+def test_a_replica_that_is_only_added_is_a_reassignment(cluster):
+    cluster.create("t", (1,))
+    cluster.reassign("t", (1, 2, 3))
+    cluster.change("t", isr=cluster.isr(1, 2))
+    cluster.change("t", isr=cluster.isr(1, 2, 3))
+    assert causes(cluster)[1:] == [("REASSIGNMENT", -1)] * 2
 
 
 def test_starts_stops_and_losses_have_causes_of_their_own(cluster):
