@@ -23,7 +23,7 @@ def assess_image(
 
     def facts(topic: Topic) -> TopicFacts:
         partitions = (
-            PartitionFacts(each.replicas, () if each.leader == NO_NODE else each.isr, each.adding)
+            PartitionFacts(each.replicas, () if each.leader == NO_NODE else each.isr, each.adding, each.leader)
             for each in topic.partitions
         )
         least = Rules.of(topic.configs, image.defaults).min_insync_replicas

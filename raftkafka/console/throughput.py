@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
-from contextlib import suppress
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -23,8 +22,8 @@ FIRST_S: Final = 1.0
 """The interval between the first two samples, which a newly opened page waits for."""
 INTERVAL_S: Final = 5.0
 UNTIL_S: Final = 30.0
-_EFFORT: Final = 20
-"""A slow measurement is followed by a pause of this multiple of its duration."""
+PER_PARTITION_S: Final = 0.001
+"""A large cluster is measured less often. A sample's duration is no guide: it may only have waited for a dead broker."""
 
 
 class LogSize(NamedTuple):
@@ -77,14 +76,14 @@ class Throughput:
         before_at = 0.0
         while loop.time() < self._until:
             began = loop.time()
-            with suppress(RaftKafkaError, TimeoutError):
+            try:
                 now = await ask()
-                at = loop.time()
-                if before:
-                    self.by_topic = await in_slices(rates, before, now, at - before_at)
-                before, before_at = now, at
-            pause = INTERVAL_S if self.by_topic else FIRST_S
-            await runner.pause(max(pause, _EFFORT * (loop.time() - began)))
+            except RaftKafkaError, TimeoutError:
+                now = {}
+            # The leaders that answer do so at once, however long the sample then waits for the others.
+            self.by_topic = await in_slices(rates, before, now, began - before_at)
+            before, before_at = now, began
+            await runner.pause(max(INTERVAL_S if self.by_topic else FIRST_S, PER_PARTITION_S * len(now)))
         self.by_topic = {}
 
 

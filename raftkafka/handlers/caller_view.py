@@ -1,6 +1,6 @@
 """This broker as each HTTP caller may see it; implements `ports.caller_view`.
 
-Requests pass the same rules as those from a socket. They are answered in place, because a timeline needs one for each
+Requests pass the same rules as those from a socket. They are answered in place, because a topic's page needs one for each
 partition, and because a page must show this node's metadata even while the node has no controller.
 Invariant: a view returns nothing of the image without a verdict of the authorizer for its caller.
 """
@@ -25,27 +25,26 @@ from raftkafka.handlers.authorization.rules import Access
 from raftkafka.handlers.requests.dispatch import routing_table
 from raftkafka.handlers.requests.services import Services
 from raftkafka.metadata.changes import Changes
-from raftkafka.metadata.election import Rules
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.acls import DescribeAcls
 from raftkafka.model.api.cluster import DescribeCluster, DescribeQuorumResponse, Metadata
 from raftkafka.model.api.configs import DescribeConfigs
 from raftkafka.model.api.groups import DescribeGroups
-from raftkafka.model.api.history import DescribePartitionHistory
+from raftkafka.model.api.history import Deletion, DescribePartitionHistory
 from raftkafka.model.api.log_dirs import DescribedLogDir
 from raftkafka.model.api.producers import DescribeProducers
 from raftkafka.model.api.transactions import DescribeTransactions
 from raftkafka.model.context import RequestContext
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.ids import NodeId
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 from raftkafka.model.risks import Assessment
 from raftkafka.model.schedules import schedule_of, target_of
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.model.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
-from raftkafka.ports.caller_view import BrokerFigures, Changed, ClusterFigures, Traffic
+from raftkafka.ports.caller_view import BrokerFigures, Changed, ClusterFigures, PartitionView, Traffic
 
 READS: Final = (
     Metadata,
@@ -148,15 +147,10 @@ class View:
         image, consensus = self._services.store.image, self._services.consensus
         leaders: Counter[NodeId] = Counter()
         replicas: Counter[NodeId] = Counter()
-        under_replicated = under_min_isr = 0
         for topic in sliced(image.topics.values()):
-            rules = Rules.of(topic.configs, image.defaults)
             for partition in sliced_rows(topic.partitions):
                 leaders[partition.leader] += 1
                 replicas.update(partition.replicas)
-                # As in Kafka, replicas that a reassignment is still adding do not count as missing.
-                under_replicated += len(partition.isr) < len(partition.replicas) - len(partition.adding)
-                under_min_isr += len(partition.isr) < rules.least(partition.replicas)
         return ClusterFigures(
             brokers=tuple(
                 BrokerFigures(
@@ -164,7 +158,7 @@ class View:
                     host=broker.listeners[0].host,
                     port=broker.listeners[0].port,
                     rack=broker.rack,
-                    fenced=broker.fenced,
+                    is_leaving=node_id in image.upkeep.leaving,
                     leaders=leaders[node_id],
                     replicas=replicas[node_id],
                 )
@@ -172,9 +166,6 @@ class View:
             ),
             topics=len(image.topics),
             partitions=leaders.total(),
-            under_replicated=under_replicated,
-            under_min_isr=under_min_isr,
-            offline=leaders[NO_NODE],
             term=consensus.term,
             leader_id=consensus.leader_id,
             commit_index=consensus.commit_index,
@@ -215,6 +206,16 @@ class View:
             for each in topic.partitions
             if (each.adding or each.removing) and self.offers(AclOperation.DESCRIBE, AclResourceType.TOPIC, topic.name)
         )
+
+    def partitions(self, topic: str) -> Sequence[PartitionView]:
+        found = self._services.store.image.topic_by_name(topic)
+        if found is None or not self.offers(AclOperation.DESCRIBE, AclResourceType.TOPIC, topic):
+            return ()
+        return found.partitions
+
+    def deletions(self) -> list[Deletion]:
+        known = sliced(list(self._services.store.deletions))
+        return [each for each in known if self.offers(AclOperation.DESCRIBE, AclResourceType.TOPIC, each.topic)]
 
     def mirrored_by(self, topic: str) -> str | None:
         found = self._services.store.image.topic_by_name(topic)

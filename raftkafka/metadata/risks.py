@@ -34,6 +34,7 @@ class PartitionFacts(NamedTuple):
     replicas: tuple[NodeId, ...]
     isr: tuple[NodeId, ...]
     adding: tuple[NodeId, ...] = ()
+    leader: NodeId = NO_NODE
 
 
 class TopicFacts(NamedTuple):
@@ -67,19 +68,24 @@ def assess(facts: ClusterFacts) -> Assessment:
         for node in (None, *found.nodes):
             tallies[node, found.kind, found.action, subject].add(found, topic, partitions)
 
-    for found in (*_of_quorum(facts, nodes), *_of_nodes(facts, nodes)):
+    for found in (*_of_quorum(nodes), *_of_nodes(facts, nodes)):
         note(found, "cluster")
     # Most partitions share their replicas and ISR with many others.
     of_partition = cache(partial(_of_partition, nodes))
+    under_replicated = 0
     for topic in sliced(facts.topics):
         for partition, count in sliced(Counter(sliced(topic.partitions)).items()):
+            # As in Kafka, replicas that a reassignment is still adding do not count as missing.
+            if len(set(partition.isr) - nodes.down) < len(partition.replicas) - len(partition.adding):
+                under_replicated += count
             for found in of_partition(partition, topic.min_insync_replicas):
                 note(found, _SUBJECTS.get(topic.name, "topics"), topic, count)
 
     risks: dict[NodeId | None, list[Risk]] = defaultdict(list)
     for key in sliced(sorted(tallies, key=lambda key: (_URGENCY[key[1]], key[2:]))):
         risks[key[0]].append(tallies[key].risk(*key))
-    return Assessment(risks=tuple(risks[None]), by_node={node: tuple(risks[node]) for node in sorted(nodes.known)})
+    by_node = {node: tuple(risks[node]) for node in sorted(nodes.known)}
+    return Assessment(risks=tuple(risks[None]), by_node=by_node, under_replicated=under_replicated)
 
 
 class _Finding(NamedTuple):
@@ -116,6 +122,8 @@ class _Nodes:
             and any(room.free_bytes < FULL_BYTES for room in online.get(each.node_id, ()))
         }
         self.voting = (self.voters & connected) - self.replaced - self.stalled
+        self.spare_votes = len(self.voting) - (len(self.voters) // 2 + 1)
+        self.has_controller = quorum.leader_id != NO_NODE and self.spare_votes >= 0
         self.seats = len(facts.brokers - facts.leaving)
 
     def mend_replicas(self, missing: AbstractSet[NodeId]) -> tuple[Action, AbstractSet[NodeId]]:
@@ -132,10 +140,9 @@ class _Nodes:
         return next(((act, missing & those) for act, those in causes if missing & those), otherwise)
 
 
-def _of_quorum(facts: ClusterFacts, nodes: _Nodes) -> Iterator[_Finding]:
-    missing = nodes.voters - nodes.voting
-    spare = len(nodes.voting) - (len(nodes.voters) // 2 + 1)
-    if facts.quorum.leader_id == NO_NODE or spare < 0:
+def _of_quorum(nodes: _Nodes) -> Iterator[_Finding]:
+    missing, spare = nodes.voters - nodes.voting, nodes.spare_votes
+    if not nodes.has_controller:
         # No partition can change its leader or its ISR, so every running node is needed.
         yield _Finding(RiskKind.NO_CONTROLLER, *nodes.mend_votes(missing), nodes.known - nodes.gone)
     elif not spare and missing:
@@ -160,7 +167,7 @@ def _of_nodes(facts: ClusterFacts, nodes: _Nodes) -> Iterator[_Finding]:
 
 
 def _of_partition(nodes: _Nodes, partition: PartitionFacts, min_insync_replicas: int) -> list[_Finding]:
-    replicas, isr, adding = partition
+    replicas, isr, adding, leader = partition
     # The leader applies the same cap (`reassignment.replication_factor`).
     least = min(min_insync_replicas, len(replicas) - len(adding))
     readable = set(isr) - nodes.down
@@ -168,7 +175,8 @@ def _of_partition(nodes: _Nodes, partition: PartitionFacts, min_insync_replicas:
     missing = set(replicas) - writable
     action, waits_for = nodes.mend_replicas(missing)
     grow = Action.REPLICATE if nodes.seats > min_insync_replicas else Action.ADD_BROKERS
-    if not readable:
+    # Only a controller can replace a leader that is down.
+    if not readable or (leader in nodes.down and not nodes.has_controller):
         return [_Finding(RiskKind.NO_LEADER, Action.ELECT if action is Action.CATCH_UP else action, waits_for)]
     found = [_Finding(RiskKind.BELOW_MIN_ISR, action, waits_for, writable)] if len(writable) < least else []
     if len(replicas) == 1:

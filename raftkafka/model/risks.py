@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from collections.abc import Set as AbstractSet
+from dataclasses import replace
 from enum import StrEnum
 from typing import Final, Literal, NamedTuple
 
@@ -183,6 +184,11 @@ _REMEDIES: Final = {
 }
 
 _OWN_REMEDIES: Final = {
+    # Replacing a node needs a controller.
+    (RiskKind.NO_CONTROLLER, Action.START_NODES): "Start {all}, and follow the runbook no-quorum.",
+    (RiskKind.NO_CONTROLLER, Action.CHECK_NETWORK): (
+        "Check the logs of the nodes and the network between them. See the runbook no-quorum."
+    ),
     # The file is valid and needs no correction.
     (RiskKind.RENEWAL_REFUSED, Action.MEND_FILES): (
         "Restart {all} when `rk cluster may-stop` allows it, or put the previous file back. "
@@ -262,6 +268,20 @@ class Assessment:
     risks: tuple[Risk, ...]
     by_node: Mapping[int, tuple[Risk, ...]]
     """For each known node, what speaks against stopping it."""
+    under_replicated: int = 0
+    """The partitions with a replica that is down or out of sync, whatever their worst risk is."""
+
+    @property
+    def down(self) -> set[int]:
+        """The nodes that are fenced or do not answer. Without a controller, a node that has crashed is never fenced."""
+        return self._nodes_with(RiskKind.NODE_DOWN)
+
+    @property
+    def has_controller(self) -> bool:
+        return all(each.kind is not RiskKind.NO_CONTROLLER for each in self.risks)
+
+    def partitions_with(self, *kinds: RiskKind) -> int:
+        return sum([each.partitions for each in self.risks if each.kind in kinds])
 
     @property
     def healthy(self) -> bool:
@@ -297,11 +317,11 @@ class Assessment:
         if backup and (backup.problem or is_late):
             detail = "; ".join(filter(None, (last_point_text(backup), backup.problem)))
             risks.append(Risk(kind=RiskKind.BACKUP_OLD, action=Action.CHECK_BACKUP, detail=detail))
-        return Assessment(risks=tuple(risks), by_node=self.by_node)
+        return replace(self, risks=tuple(risks))
 
     def with_files(self, files: CheckNodeFilesResponse | None) -> Assessment:
         """Add the nodes that could not start again from their files. None means that no node was checked."""
-        down = self._nodes_with(RiskKind.NODE_DOWN)
+        down = self.down
         mute = self._nodes_with(RiskKind.DISKS_UNCHECKED)
         silent = (self.by_node.keys() if files is None else set(files.silent)) - down
         found = [_file_risk(each) for each in (files.problems if files else ()) if each.node_id not in down]
@@ -311,7 +331,7 @@ class Assessment:
             )
             for node, risks in self.by_node.items()
         }
-        return Assessment(risks=_by_urgency(*self.risks, *found, *_unchecked(silent - mute)), by_node=by_node)
+        return replace(self, risks=_by_urgency(*self.risks, *found, *_unchecked(silent - mute)), by_node=by_node)
 
     def with_problems(self, described: DescribeProblemsResponse | None) -> Assessment:
         """Add the background work that fails or stands still. None means that no node was checked.
@@ -332,7 +352,7 @@ class Assessment:
             found.append(
                 Risk(kind=RiskKind.WORK_UNCHECKED, action=Action.CHECK_NETWORK, waits_for=tuple(sorted(silent)))
             )
-        return Assessment(risks=_by_urgency(*self.risks, *found), by_node=self.by_node)
+        return replace(self, risks=_by_urgency(*self.risks, *found))
 
     def _already_tells(self, problem: NodeProblem) -> bool:
         """The errors of the object store and of the backup have risks of their own. Their stalls have none."""

@@ -11,6 +11,7 @@ from typing import Protocol
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import DescribeQuorumResponse
+from raftkafka.model.api.history import Deletion, PastEvent
 from raftkafka.model.api.log_dirs import DescribedLogDir
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
@@ -24,7 +25,7 @@ class BrokerFigures:
     host: str
     port: int
     rack: str | None
-    fenced: bool
+    is_leaving: bool
     leaders: int
     replicas: int
 
@@ -36,9 +37,6 @@ class ClusterFigures:
     brokers: tuple[BrokerFigures, ...]
     topics: int
     partitions: int
-    under_replicated: int
-    under_min_isr: int
-    offline: int
     term: int
     leader_id: int | None
     commit_index: int
@@ -69,6 +67,28 @@ class Changed:
     rights: bool
     """The ACLs have changed, so earlier answers may contain what the caller may no longer see."""
     has_deleted_topics: bool
+
+
+class PartitionView(Protocol):
+    """A partition as the metadata has it. `history` has its latest events, oldest first."""
+
+    @property
+    def index(self) -> int: ...
+
+    @property
+    def leader(self) -> NodeId: ...
+
+    @property
+    def replicas(self) -> tuple[NodeId, ...]: ...
+
+    @property
+    def isr(self) -> tuple[NodeId, ...]: ...
+
+    @property
+    def adding(self) -> tuple[NodeId, ...]: ...
+
+    @property
+    def history(self) -> Sequence[PastEvent]: ...
 
 
 class CallerView(Protocol):
@@ -108,6 +128,14 @@ class CallerView(Protocol):
 
         Needs DESCRIBE on the cluster like ListPartitionReassignments, but no controller.
         """
+        ...
+
+    def partitions(self, topic: str) -> Sequence[PartitionView]:
+        """Empty if there is no such topic, or the caller may not describe it. Nothing is copied, so this takes no time."""
+        ...
+
+    def deletions(self) -> list[Deletion]:
+        """The latest deletions that this node has applied, of names that the caller may describe; oldest first. May pause."""
         ...
 
     def mirrored_by(self, topic: str) -> str | None:

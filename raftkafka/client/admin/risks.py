@@ -83,7 +83,8 @@ class Survey:
         partitions = []
         for each in topic.partitions:
             working = [node for node in each.isr_nodes if (topic.topic_id, each.partition, node) not in self.offline]
-            facts = PartitionFacts(each.replica_nodes, tuple(working) if self.is_led(topic, each) else ())
+            isr = tuple(working) if self.is_led(topic, each) else ()
+            facts = PartitionFacts(each.replica_nodes, isr, leader=each.leader_id)
             move = self.moves.get(TopicPartition(topic.name, each.partition)) if self.moves else None
             if move is not None and move.replicas == each.replica_nodes:
                 facts = facts._replace(adding=move.adding_replicas)

@@ -8,13 +8,13 @@ from typing import Annotated, Final
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.configs import ConfigResource
-from raftkafka.console.api.cluster import GLANCE_S, brokers_of, quorum_of
+from raftkafka.console.api.cluster import GLANCE_S, Draining, brokers_of, quorum_of
 from raftkafka.console.api.config_values import ConfigValue, config_values
 from raftkafka.console.api.errors import HttpError
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Says
 from raftkafka.console.context import or_none
-from raftkafka.console.sizes import log_dirs
+from raftkafka.console.sizes import broker_sizes, log_dirs
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
@@ -36,6 +36,10 @@ class BrokerDescription:
     port: int
     rack: str | None
     state: str
+    draining: Draining
+    leaders: int
+    replicas: int
+    size_bytes: Annotated[int | None, Says("the size of its logs; null where the broker does not answer")]
     log_dirs: Annotated[tuple[LogDir, ...] | None, Says("null where the broker does not answer")]
     configs: Annotated[
         tuple[ConfigValue, ...] | None, Says("null where the broker does not answer, or without DESCRIBE_CONFIGS")
@@ -59,7 +63,8 @@ async def get_broker(call: Call[NoQuery, None]) -> BrokerDescription:
         or_none(asyncio.wait_for(admin.describe_configs([resource], include_synonyms=True), GLANCE_S)),
         quorum_of(context),
     )
-    (state,) = [each for each in brokers_of(figures, quorum, {}) if each.id == node_id]
+    assessment = await in_slices(context.broker.view.risks, quorum, dirs)
+    (state,) = [each for each in brokers_of(figures, quorum, assessment, broker_sizes(dirs)) if each.id == node_id]
     described = None
     if node_id in dirs:
         described = tuple(
@@ -77,6 +82,10 @@ async def get_broker(call: Call[NoQuery, None]) -> BrokerDescription:
         port=state.port,
         rack=state.rack,
         state=state.state,
+        draining=state.draining,
+        leaders=state.leaders,
+        replicas=state.replicas,
+        size_bytes=state.size_bytes,
         log_dirs=described,
         configs=None if configs is None else config_values(configs[resource]),
     )

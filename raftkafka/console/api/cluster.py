@@ -8,7 +8,7 @@ from functools import partial
 from typing import Annotated, Final, Literal
 
 from raftkafka.broker.turns import in_slices
-from raftkafka.console.api.routes import Call, NoQuery, Routes
+from raftkafka.console.api.routes import Call, Routes
 from raftkafka.console.api.schema import Says
 from raftkafka.console.context import Context, or_none
 from raftkafka.console.sizes import broker_sizes, log_dirs, log_sizes, tiers_of
@@ -16,11 +16,19 @@ from raftkafka.model.api.cluster import DescribeQuorumResponse
 from raftkafka.model.api.problems import NodeProblem
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
-from raftkafka.model.risks import Risk, Severity, Subject
+from raftkafka.model.risks import Assessment, Risk, RiskKind, Severity, Subject
 from raftkafka.ports.caller_view import ClusterFigures
 
 GLANCE_S: Final = 3.0
 """How long an overview waits for other nodes. Values that are still missing are null."""
+
+
+Draining = Annotated[bool, Says("it is being drained or removed, and takes no new replicas")]
+
+
+@frozen
+class ClusterQuery:
+    sizes: Annotated[bool, Says("false leaves the brokers' sizes null, which is faster with many partitions")] = True
 
 
 @frozen
@@ -40,6 +48,7 @@ class BrokerState:
     port: int
     rack: str | None
     state: Literal["online", "fenced", "offline"]
+    draining: Draining
     leaders: int
     replicas: int
     size_bytes: Annotated[int | None, Says("the size of its logs; null if the broker does not respond")]
@@ -47,6 +56,8 @@ class BrokerState:
 
 @frozen
 class Counts:
+    """As in the risks, a replica on a node that is down is neither in sync nor a leader, even before it is fenced."""
+
     topics: int
     partitions: int
     under_replicated: int
@@ -122,13 +133,13 @@ ROUTES: Final = Routes()
 
 
 @ROUTES.add("GET", "/cluster", "Brokers, Raft state and cluster-wide counts")
-async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
+async def get_cluster(call: Call[ClusterQuery, None]) -> Cluster:
     context = call.context
     figures = await in_slices(context.broker.view.cluster)
-    context.throughput.look(partial(log_sizes, context))
     described = or_none(asyncio.wait_for((await context.admin()).describe_backup(), GLANCE_S))
     checked = or_none(asyncio.wait_for((await context.admin()).check_node_files(), GLANCE_S))
-    asked = quorum_of(context), _groups(context), log_dirs(context), tiers_of(context, ()), described, checked
+    sized = log_dirs(context, topics=None if call.query.sizes else ())
+    asked = quorum_of(context), _groups(context), sized, tiers_of(context, ()), described, checked
     listed = or_none(asyncio.wait_for((await context.admin()).describe_problems(), GLANCE_S))
     (quorum, groups, dirs, tiers, backup, files), problems = await asyncio.gather(asyncio.gather(*asked), listed)
     assessment = (await in_slices(context.broker.view.risks, quorum, dirs)).with_store(tiers, backup)
@@ -136,7 +147,8 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
         assessment = assessment.with_files(files)
     assessment = assessment.with_problems(problems)
     age_ms = backup.complete_age_ms if backup and backup.complete_age_ms >= 0 else None
-    leader = figures.leader_id
+    leader = figures.leader_id if assessment.has_controller else None
+    context.throughput.look(partial(log_sizes, context))  # not earlier: its first sample would delay this answer
     rate = context.throughput.total
     return Cluster(
         cluster_id=context.node.cluster_id(),
@@ -149,7 +161,7 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
             observers=() if quorum is None else tuple(sorted(each.node_id for each in quorum.observers)),
             lag={} if quorum is None else _lag(quorum),
         ),
-        brokers=brokers_of(figures, quorum, broker_sizes(dirs)),
+        brokers=brokers_of(figures, quorum, assessment, broker_sizes(dirs) if call.query.sizes else {}),
         backup=ClusterBackup(complete_age_ms=age_ms) if backup and backup.is_enabled else None,
         healthy=assessment.healthy,
         single_node=assessment.is_single_node,
@@ -157,9 +169,9 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
         counts=Counts(
             topics=figures.topics,
             partitions=figures.partitions,
-            under_replicated=figures.under_replicated,
-            under_min_isr=figures.under_min_isr,
-            offline=figures.offline,
+            under_replicated=assessment.under_replicated,
+            under_min_isr=assessment.partitions_with(RiskKind.NO_LEADER, RiskKind.BELOW_MIN_ISR),
+            offline=assessment.partitions_with(RiskKind.NO_LEADER),
             groups=groups,
         ),
         throughput=None
@@ -171,18 +183,20 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
 
 
 def brokers_of(
-    figures: ClusterFigures, quorum: DescribeQuorumResponse | None, sizes: Mapping[NodeId, int]
+    figures: ClusterFigures, quorum: DescribeQuorumResponse | None, assessment: Assessment, sizes: Mapping[NodeId, int]
 ) -> tuple[BrokerState, ...]:
     connected = (
         set() if quorum is None else {each.node_id for each in (*quorum.voters, *quorum.observers) if each.connected}
     )
+    down = assessment.down
     return tuple(
         BrokerState(
             id=each.node_id,
             host=each.host,
             port=each.port,
             rack=each.rack,
-            state="online" if not each.fenced else "fenced" if each.node_id in connected else "offline",
+            state="online" if each.node_id not in down else "fenced" if each.node_id in connected else "offline",
+            draining=each.is_leaving,
             leaders=each.leaders,
             replicas=each.replicas,
             size_bytes=sizes.get(each.node_id),

@@ -7,21 +7,26 @@ logs in, and no route takes a secret. Links are created and promoted with `rk li
 from __future__ import annotations
 
 from collections import Counter
-from typing import Annotated, Final
+from collections.abc import Callable, Mapping
+from hashlib import sha256
+from http import HTTPStatus
+from operator import attrgetter
+from typing import Annotated, Final, Literal
 
 from raftkafka.broker.turns import in_slices
+from raftkafka.console.api.errors import HttpError
+from raftkafka.console.api.listing import PAGE_MAX, Limit, ListQuery
 from raftkafka.console.api.routes import Call, NoQuery, Nothing, Routes
-from raftkafka.console.api.schema import Natural, Range, Says, Size
-from raftkafka.model.api.links import DescribedLink, MirroredTopic, MirrorState
+from raftkafka.console.api.schema import Says, Size
+from raftkafka.model.api.links import DescribedLink, LinkState, MirroredTopic, MirrorState
 from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced, sliced_sort
-
-PAGE_MAX: Final = 1_000
 
 
 @frozen
 class LinkSummary:
     name: str
+    fingerprint: Annotated[str, Says("changes with the source, and with the settings of the link")]
     state: Annotated[str, Says("active, paused or promoted")]
     source: Annotated[str, Says("the bootstrap servers of the source")]
     source_cluster_id: str
@@ -45,10 +50,17 @@ class Links:
 
 
 @frozen
-class LinkQuery:
-    search: Annotated[str, Size(0, 249), Says("a case-insensitive substring of a topic's name")] = ""
-    offset: Natural = 0
-    limit: Annotated[int, Range(1, PAGE_MAX)] = PAGE_MAX
+class LinkQuery(ListQuery):
+    sort: Literal["problem", "name", "state", "partitions", "lag"] = "problem"
+    limit: Limit = PAGE_MAX
+
+
+@frozen
+class ShownLink(Nothing):
+    """The link as the caller has seen it. If it has changed since, the answer is 409 and nothing is done."""
+
+    fingerprint: Annotated[str | None, Size(1, 100)] = None
+    state: Literal["active", "paused"] | None = None
 
 
 @frozen
@@ -78,7 +90,9 @@ class LinkDescription:
     copies: LinkSelection
     throttle_bytes_per_s: int | None
     total: Annotated[int, Says("the number of topics that match the search")]
-    topics: Annotated[tuple[LinkTopic, ...], Says("stopped ones first, then those with a problem, then by name")]
+    topics: Annotated[
+        tuple[LinkTopic, ...], Says("by default, stopped ones first, then those with a problem, then by name")
+    ]
 
 
 ROUTES: Final = Routes()
@@ -97,19 +111,41 @@ async def get_link(call: Call[LinkQuery, None]) -> LinkDescription:
 
 
 @ROUTES.add("POST", "/links/{link}/pause", "Stop copying until the link is resumed")
-async def pause_link(call: Call[NoQuery, Nothing]) -> None:
+async def pause_link(call: Call[NoQuery, ShownLink]) -> None:
+    await _check(call, LinkState.PAUSED)
     await (await call.context.admin()).pause_link(call.path["link"])
 
 
 @ROUTES.add("POST", "/links/{link}/resume", "Continue to copy, and give stopped topics another try")
-async def resume_link(call: Call[NoQuery, Nothing]) -> None:
+async def resume_link(call: Call[NoQuery, ShownLink]) -> None:
+    await _check(call, LinkState.ACTIVE)
     await (await call.context.admin()).resume_link(call.path["link"])
+
+
+async def _check(call: Call[NoQuery, ShownLink], wanted: LinkState) -> None:
+    if call.body != ShownLink():  # looking needs a right of its own
+        [link] = await (await call.context.admin()).describe_links(call.path["link"])
+        if why := why_changed(link, call.body, wanted):
+            raise HttpError(HTTPStatus.CONFLICT, "LINK_CHANGED", f"link {link.name!r} {why}, so nothing was done")
+
+
+def why_changed(link: DescribedLink, shown: ShownLink, wanted: LinkState) -> str | None:
+    """A link that has reached the `wanted` state may be asked again. A retry of topics must not undo a later pause."""
+    if shown.fingerprint not in (None, _fingerprint(link)):
+        return "has got another source or other settings"
+    state = link.state.name.lower()
+    return None if link.state is wanted or shown.state in (None, state) else f"is {state} now"
+
+
+def _fingerprint(link: DescribedLink) -> str:
+    return sha256(repr((link.source_cluster_id, link.settings)).encode()).hexdigest()[:32]
 
 
 def summary(link: DescribedLink) -> LinkSummary:
     states = Counter([each.state for each in sliced(link.topics)])
     return LinkSummary(
         name=link.name,
+        fingerprint=_fingerprint(link),
         state=link.state.name.lower(),
         source=link.settings.bootstrap_servers,
         source_cluster_id=link.source_cluster_id,
@@ -128,10 +164,17 @@ def summary(link: DescribedLink) -> LinkSummary:
     )
 
 
+_ORDERS: Final[Mapping[str, Callable[[LinkTopic], object]]] = {
+    "problem": lambda topic: (topic.state != "stopped", topic.problem is None),
+    **{name: attrgetter(name) for name in ("name", "state", "partitions", "lag")},
+}
+
+
 def description(link: DescribedLink, query: LinkQuery) -> LinkDescription:
-    wanted, settings = query.search.lower(), link.settings
-    found = {_rank(each): each for each in sliced(link.topics) if wanted in each.name.lower()}
-    page = sliced_sort(list(found))[query.offset : query.offset + query.limit]
+    """May pause."""
+    settings = link.settings
+    matching = {each.name: _topic(each) for each in sliced(link.topics) if query.matches(each.name)}
+    found = query.ordered([matching[name] for name in sliced_sort(list(matching))], _ORDERS[query.sort])
     return LinkDescription(
         link=summary(link),
         copies=LinkSelection(
@@ -144,12 +187,8 @@ def description(link: DescribedLink, query: LinkQuery) -> LinkDescription:
         ),
         throttle_bytes_per_s=settings.throttled_rate or None,
         total=len(found),
-        topics=tuple([_topic(found[each]) for each in sliced(page)]),
+        topics=tuple(query.page(found)),
     )
-
-
-def _rank(topic: MirroredTopic) -> tuple[bool, bool, str]:
-    return topic.state is not MirrorState.STOPPED, topic.problem is None, topic.name
 
 
 def _topic(topic: MirroredTopic) -> LinkTopic:

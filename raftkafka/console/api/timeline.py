@@ -1,64 +1,87 @@
 """The timeline: the events of all partitions in time order, and their state at a given moment.
 
-It asks this node's broker for the histories (see `metadata.history`), which are bounded per partition, identical on every
-node, and deleted with their topic. A scan runs in pieces, so that a large cluster does not delay other requests.
+It reads this node's histories (see `metadata.history`), which are bounded per partition, identical on every node, and
+deleted with their topic. A scan runs in pieces, so that a large cluster does not delay other requests.
 """
 
 from __future__ import annotations
 
-import heapq
-from collections.abc import AsyncIterator
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import Annotated, Final
+from typing import Annotated, Final, Literal, NamedTuple
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.partition_history import cause_words, document, known_cause, sentences
 from raftkafka.client.admin.replica_advice import Advice
 from raftkafka.client.admin.replica_inquiry import advice_for
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.incidents import Incident, Past, TimelineEvent, incidents_of, node_or_none, told
+from raftkafka.console.api.incidents import (
+    Incident,
+    Past,
+    TimelineEvent,
+    grouped,
+    incident_of,
+    incident_of_deletion,
+    told,
+)
+from raftkafka.console.api.listing import PAGE_MAX, Limit, Total
+from raftkafka.console.api.partitions import (
+    BY_NAME,
+    HasController,
+    Named,
+    PartitionSearch,
+    PartitionsQuery,
+    TopicPart,
+    node_or_none,
+    selected,
+)
 from raftkafka.console.api.routes import Call, NoQuery, Routes
-from raftkafka.console.api.schema import INT64_MAX, Natural, Range, Says, Size
-from raftkafka.console.context import Context
-from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionCause
+from raftkafka.console.api.schema import INT64_MAX, Natural, Range, Says
+from raftkafka.model.api.cluster import DescribeCluster
+from raftkafka.model.api.history import Deletion, PartitionCause, PastEvent
 from raftkafka.model.errors import ApiError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.slices import sliced
+from raftkafka.model.ids import NO_NODE
+from raftkafka.model.slices import sliced, sliced_sparsely
 
 EVENTS_MAX: Final = 2_000
-PARTITIONS_MAX: Final = 1_000
+SPANS: Final = 300
 ADVICE_TIMEOUT_MS: Final = 10_000
-GATHERED_MAX: Final = 20_000
-"""Events from which incidents are made: two for each partition of a large cluster."""
-
-_Name = Annotated[str, Size(0, 249), Says("a case-insensitive substring of the topic name")]
 
 
 @frozen
 class TimelineQuery:
     from_ms: Natural = 0
     to_ms: Natural = INT64_MAX
-    topic: _Name = ""
+    topic: TopicPart = ""
+    search: PartitionSearch = ""
     limit: Annotated[
         int, Range(1, EVENTS_MAX), Says("the maximum number of events and of incidents; the newest are returned")
     ] = 500
+    around_ms: Annotated[Natural, Says("return the incidents around this time instead of the newest")] = INT64_MAX
 
 
 @frozen
 class Timeline:
     first_ms: Annotated[int, Says("the time of the oldest retained event")]
     last_ms: Annotated[int, Says("now, by this node's clock")]
+    activity: Annotated[tuple[int, ...], Says(f"the number of events in each of {SPANS} equal spans between these")]
+    event_count: Annotated[int, Says("the number of events that match, including those beyond the limit")]
     events: Annotated[tuple[TimelineEvent, ...], Says("events of single partitions, oldest first")]
     incidents: Annotated[
         tuple[Incident, ...], Says("events grouped by cause, such as one broker failure; oldest first")
     ]
+    earlier: Annotated[int, Says("the number of matching incidents before those that are returned")]
+    later: Annotated[int, Says("the number of matching incidents after them")]
 
 
 @frozen
-class MomentQuery:
+class MomentQuery(PartitionsQuery):
     at_ms: Natural
-    topic: _Name = ""
-    limit: Annotated[int, Range(1, PARTITIONS_MAX)] = PARTITIONS_MAX
+    sort: Literal["topic", "partition", "leader", "isr", "since"] = "topic"
+    limit: Limit = PAGE_MAX
 
 
 @frozen
@@ -68,8 +91,8 @@ class PartitionThen:
     leader: int | None
     leader_epoch: int
     isr: tuple[int, ...]
-    since_ms: Annotated[int | None, Says("when this leadership began; null if that event is no longer retained")]
-    cause: Annotated[str, Says("the cause of this leadership, as in `rk why --json`")]
+    since_ms: Annotated[int | None, Says("since when this broker has led; null if that event is no longer retained")]
+    cause: Annotated[str, Says("the cause of this leadership, as in `rk why --json`; unknown without `since_ms`")]
     node_id: int | None
     text: str
 
@@ -77,10 +100,10 @@ class PartitionThen:
 @frozen
 class Moment:
     at_ms: int
-    partitions: Annotated[
-        tuple[PartitionThen, ...],
-        Says("omits partitions that did not exist yet or whose history does not reach back that far"),
-    ]
+    total: Total
+    forgotten: Annotated[int, Says("the partitions that are left out because their history does not reach back so far")]
+    has_controller: HasController
+    partitions: Annotated[tuple[PartitionThen, ...], Says("omits partitions that did not exist yet")]
 
 
 @frozen
@@ -114,46 +137,131 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/timeline", "The history of leaders and in-sync replicas")
 async def get_timeline(call: Call[TimelineQuery, None]) -> Timeline:
-    query = call.query
-    now_ms = call.context.node.clock.now_ms()
-    first_ms = now_ms
-    past: list[Past] = []
-    async for place, history in _histories(call.context, query.topic):
-        if history.events:
-            first_ms = min(first_ms, history.events[0].time_ms)
-        for number, event in enumerate(history.events):
-            if query.from_ms <= event.time_ms <= query.to_ms:
-                past.append(Past(place.topic, place.partition, history, number))
-        if len(past) > 2 * GATHERED_MAX:
-            past = await in_slices(_newest, past)
-    return await in_slices(_timeline, past, first_ms=first_ms, now_ms=now_ms, limit=query.limit)
+    context, query = call.context, call.query
+    partitions = await selected(context, query.topic, query.search)
+    deletions = await in_slices(context.broker.view.deletions)
+    return await in_slices(timeline, partitions, deletions, query, now_ms=context.node.clock.now_ms())
 
 
-def _newest(past: list[Past]) -> list[Past]:
-    return heapq.nlargest(GATHERED_MAX, sliced(past), key=_when)
+def timeline(
+    partitions: Sequence[Named], deletions: Sequence[Deletion], query: TimelineQuery, *, now_ms: int
+) -> Timeline:
+    """May pause."""
+    # Many events share their time, so only the times are sorted: a sort cannot pause.
+    by_time: defaultdict[int, list[Past]] = defaultdict(list)
+    for topic, partition in sliced_sparsely(partitions):
+        for number, event in enumerate(partition.history):
+            by_time[event.time_ms].append(Past(topic, partition, number, event))
+    parts = query.topic.lower(), query.search.lower()
+    deleted = [each for each in sliced(deletions) if all(part in each.topic.lower() for part in parts)]
 
+    counts = [(time_ms, len(each)) for time_ms, each in sliced(by_time.items())]
+    counts += [(each.time_ms, each.partitions) for each in deleted]
+    # The times are the controller's, whose clock may be ahead.
+    first_ms, last_ms = min([*counts, (now_ms, 0)])[0], max([*counts, (now_ms, 0)])[0]
+    activity = [0] * SPANS
+    for time_ms, count in sliced(counts):
+        activity[(time_ms - first_ms) * SPANS // (last_ms - first_ms + 1)] += count
 
-def _timeline(past: list[Past], *, first_ms: int, now_ms: int, limit: int) -> Timeline:
-    ordered = sorted(past, key=_when)
+    times = range(query.from_ms, query.to_ms + 1)
+    past = [each for time_ms in sliced(sorted(by_time)) if time_ms in times for each in by_time[time_ms]]
+    incidents = sorted([*grouped(past), *[each for each in deleted if each.time_ms in times]], key=_start_ms)
+    end = min(
+        len(incidents), max(query.limit, bisect_right(incidents, query.around_ms, key=_start_ms) + query.limit // 2)
+    )
+    start = max(0, end - query.limit)
     return Timeline(
         first_ms=first_ms,
-        last_ms=now_ms,
-        events=tuple([told(each) for each in sliced(ordered[-limit:])]),
-        incidents=tuple(incidents_of(ordered)[-limit:]),
+        last_ms=last_ms,
+        activity=tuple(activity),
+        event_count=len(past),
+        events=tuple([told(each) for each in sliced(past[-query.limit :])]),
+        incidents=tuple([_incident(each) for each in sliced(incidents[start:end])]),
+        earlier=start,
+        later=len(incidents) - end,
     )
+
+
+def _start_ms(incident: list[Past] | Deletion) -> int:
+    return incident.time_ms if isinstance(incident, Deletion) else incident[0].event.time_ms
+
+
+def _incident(incident: list[Past] | Deletion) -> Incident:
+    return incident_of_deletion(incident) if isinstance(incident, Deletion) else incident_of(incident)
+
+
+class _Then(NamedTuple):
+    """`state` is a partition's last event up to a moment. `began` made its leader the leader, and may be forgotten."""
+
+    topic: str
+    partition: int
+    state: PastEvent
+    began: PastEvent | None
+
+
+_ORDERS: Final[Mapping[str, Callable[[_Then], int | None]]] = {
+    "partition": lambda each: each.partition,
+    "leader": lambda each: each.state.leader,
+    "isr": lambda each: len(each.state.isr),
+    "since": lambda each: None if each.began is None else -each.began.time_ms,
+}
 
 
 @ROUTES.add("GET", "/timeline/state", "Each partition's leader at a given moment, with start time and cause")
 async def get_moment(call: Call[MomentQuery, None]) -> Moment:
-    query = call.query
-    found: list[PartitionThen] = []
-    async for place, history in _histories(call.context, query.topic):
-        then = _then(place, history, query.at_ms)
-        if then is not None:
-            found.append(then)
-            if len(found) == query.limit:
-                break
-    return Moment(at_ms=query.at_ms, partitions=tuple(found))
+    context, query = call.context, call.query
+    partitions = await selected(context, query.topic, query.search)
+    has_controller = (await context.broker.view.ask(DescribeCluster())).controller_id != NO_NODE
+    return await in_slices(moment, partitions, query, has_controller=has_controller)
+
+
+def moment(partitions: Sequence[Named], query: MomentQuery, *, has_controller: bool) -> Moment:
+    """May pause."""
+    rows: list[_Then] = []
+    forgotten = 0
+    for topic, partition in sliced_sparsely(partitions):
+        history = partition.history
+        until = [each for each in history if each.time_ms <= query.at_ms]
+        if until:
+            rows.append(_Then(topic, partition.index, until[-1], _began(until)))
+        elif not history or history[0].cause != PartitionCause.CREATED:
+            forgotten += 1
+    if query.sort != BY_NAME:
+        rows = query.ordered(rows, _ORDERS[query.sort])
+    elif query.descending:
+        rows.reverse()
+    return Moment(
+        at_ms=query.at_ms,
+        total=len(rows),
+        forgotten=forgotten,
+        has_controller=has_controller,
+        partitions=tuple([_shown(each) for each in sliced(query.page(rows))]),
+    )
+
+
+def _began(events: Sequence[PastEvent]) -> PastEvent | None:
+    """The leader epoch does not tell: it also grows under the same leader, as when a replica is removed."""
+    began = events[-1]
+    for event in reversed(events):
+        if event.leader != began.leader:
+            return began
+        began = event
+    return began if began.cause == PartitionCause.CREATED else None
+
+
+def _shown(then: _Then) -> PartitionThen:
+    state, began = then.state, then.began
+    return PartitionThen(
+        topic=then.topic,
+        partition=then.partition,
+        leader=node_or_none(state.leader),
+        leader_epoch=state.leader_epoch,
+        isr=state.isr,
+        since_ms=None if began is None else began.time_ms,
+        cause=(PartitionCause.UNKNOWN if began is None else known_cause(began.cause)).name.lower(),
+        node_id=None if began is None else node_or_none(began.node_id),
+        text="the history does not reach back to its cause" if began is None else cause_words(began),
+    )
 
 
 @ROUTES.add("GET", "/topics/{topic}/partitions/{partition}/history", "Why a partition has its current leader")
@@ -178,40 +286,4 @@ async def get_history(call: Call[NoQuery, None]) -> History:
         fenced=past.fenced,
         events=tuple([PastState(**{**each, "isr": tuple(each["isr"])}) for each in document(past)["events"]]),
         sentences=tuple(sentences(f"{topic}-{index}", past, advice)),
-    )
-
-
-async def _histories(
-    context: Context, wanted: str
-) -> AsyncIterator[tuple[TopicPartition, DescribePartitionHistoryResponse]]:
-    """Yield partitions by name and number, internal topics last."""
-    for topic in await context.broker.topics(wanted):
-        for each in topic.partitions:
-            history = await context.broker.history(topic.name, each.partition)
-            if history is not None:
-                yield TopicPartition(topic.name, each.partition), history
-
-
-def _when(past: Past) -> tuple[int, str, int, int]:
-    return past.event.time_ms, past.topic, past.partition, past.number
-
-
-def _then(place: TopicPartition, history: DescribePartitionHistoryResponse, at_ms: int) -> PartitionThen | None:
-    until = [event for event in history.events if event.time_ms <= at_ms]
-    if not until:
-        return None
-    last = until[-1]
-    # The first retained event of this leadership. If older events were dropped, it may not be the real start.
-    began = next(event for event in until if event.leader_epoch == last.leader_epoch)
-    is_known = began is not history.events[0] or began.cause == PartitionCause.CREATED
-    return PartitionThen(
-        topic=place.topic,
-        partition=place.partition,
-        leader=node_or_none(last.leader),
-        leader_epoch=last.leader_epoch,
-        isr=last.isr,
-        since_ms=began.time_ms if is_known else None,
-        cause=known_cause(began.cause).name.lower(),
-        node_id=node_or_none(began.node_id),
-        text=cause_words(began),
     )

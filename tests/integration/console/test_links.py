@@ -49,6 +49,15 @@ async def test_a_link_is_paused_and_resumed_and_its_topic_is_read_only_until_pro
     await visitor.row("Links", LINK).get_by_text("The link follows its source.").wait_for()
     await visitor.screenshot("links")
     await page.get_by_role("link", name=LINK, exact=True).click()
+
+    async def of_another_link(route) -> None:
+        await route.continue_(post_data={**route.request.post_data_json, "fingerprint": "other"})
+
+    visitor.expected_statuses.add(409)
+    await page.route("**/pause", of_another_link, times=1)
+    await visitor.button("Pause").click()
+    await visitor.says("has changed since it was shown")
+    assert await state(visitor) is LinkState.ACTIVE
     await visitor.button("Pause").click()
     await page.get_by_text("The link is paused").wait_for()
     assert await state(visitor) is LinkState.PAUSED
@@ -96,6 +105,9 @@ async def test_lag_a_stopped_topic_and_a_silent_source_are_shown(linked) -> None
     stopped, other = [await visitor.row("Topics", each).bounding_box() for each in ("payments", "clicks")]
     assert stopped["y"] < other["y"]
     await visitor.screenshot("stopped")
+    await visitor.button("Retry stopped topics").click()
+    await visitor.row("Result", "payments").wait_for()
+    await page.keyboard.press("Escape")
     await page.get_by_role("searchbox").fill("ORD")
     await visitor.row("Topics", "payments").wait_for(state="detached")
     await visitor.row("Topics", "orders").wait_for()

@@ -7,6 +7,8 @@ import re
 import pytest
 
 from raftkafka.client import Admin
+from tests.integration.console.screens import SCREENSHOTS
+from tests.support.clusters import Cluster
 from tests.support.console.browser import Visitor
 from tests.support.waiting import eventually
 
@@ -116,3 +118,58 @@ async def test_a_broker_that_is_away_is_seen_at_once(visitor: Visitor) -> None:
         visitor.cluster.start(3)
         await visitor.cluster.ready(3)
     await visitor.page.locator(".verdict", has_text="All is well").wait_for()
+
+
+async def test_a_drained_broker_and_then_two_dead_ones_are_shown_as_such(browser, tmp_path) -> None:
+    cluster = Cluster(tmp_path, 3, {})
+    visitor = Visitor(browser, cluster, SCREENSHOTS / "outage")
+    try:
+        cluster.start()
+        await cluster.ready()
+        await cluster.create_topic("t", partitions=6, replicas=2)
+        await visitor.enter()
+        page = visitor.page
+        async with Admin(cluster.bootstrap) as admin:
+            await admin.drain_brokers([3])
+        await visitor.open("/brokers/3")
+        await page.locator(".head .pill", has_text="draining").wait_for()
+        await page.locator('[data-tile="Replicas"] b').get_by_text("0", exact=True).wait_for()
+        await visitor.open("/timeline")
+        await visitor.card("Events around this moment").get_by_text("broker 3 was drained").first.wait_for()
+        await visitor.open("/")
+        await visitor.row("Brokers", "3").get_by_text("draining").wait_for()
+
+        await cluster.wait_isr_full("t")
+        lost = sum(each.leader_id == 2 for each in (await cluster.topic("t")).partitions)
+        cluster.kill(2, 3)
+        await page.locator(".verdict.bad", has_text="Brokers 2 and 3 are unavailable.").wait_for()
+        await page.locator(".risks li", has_text="has no controller").get_by_role("link", name="no-quorum").wait_for()
+        await page.locator(".risks li", has_text="no leader").get_by_text(f"{lost} partition").wait_for()
+        tiles = ("Brokers online", "Controller", "Without leader", "Under-replicated")
+        assert [await page.locator(f'[data-tile="{each}"] b').inner_text() for each in tiles] == [
+            "1 / 3",
+            "\N{EN DASH}",
+            str(lost),
+            "6",
+        ]
+        for node_id in "23":
+            assert "offline" in await visitor.row("Brokers", node_id).inner_text()
+        await visitor.screenshot("two-down")
+        await visitor.open("/map")
+        await page.get_by_text("These are the last leaders").wait_for()
+        await visitor.open("/brokers/2")
+        await page.get_by_text("Unknown: the broker does not answer.").wait_for()
+        visitor.assert_no_complaints()
+    finally:
+        await visitor.leave()
+        cluster.close()
+
+
+async def test_a_bad_address_is_answered_in_plain_words(visitor: Visitor) -> None:
+    for path, words in (
+        ("/map?only=zzz&from=5000&skip=x", "There is no filter “zzz”"),
+        ("/timeline?at=-1.5", "“-1.5” is not a time"),
+        ("/brokers/abc", "There is no broker abc."),
+    ):
+        await visitor.open(path)
+        await visitor.page.get_by_text(words).wait_for()

@@ -38,6 +38,16 @@ async def test_the_slider_shows_an_earlier_leader_and_why(visitor: Visitor) -> N
             break
     await eventually(lambda: shows("1"), "an earlier moment has the earlier leader")
     assert "timed-0" in await visitor.card("Events around this moment").inner_text()
+    moment = await visitor.page.locator(".moment").inner_text()
+    await visitor.page.reload()
+    await visitor.page.locator(".moment", has_text=moment).wait_for()
+    await visitor.open("/brokers")
+    await visitor.page.go_back()
+    await visitor.page.locator(".moment", has_text=moment).wait_for()
+    assert await shows("1")
+    await visitor.open("/brokers")
+    await visitor.open(f"/timeline?topic=timed&at={moment}")
+    assert await visitor.page.locator(".moment").inner_text() == moment
     await visitor.button("Now").click()
     await eventually(lambda: shows("2"), "the present again")
 
@@ -74,3 +84,33 @@ async def test_a_broker_that_fails_is_one_event_and_the_banner_names_it(visitor:
         visitor.cluster.start(3)
         await visitor.cluster.ready(3)
         await visitor.cluster.wait_isr_full("struck")
+    await visitor.card("Events around this moment").get_by_text("broker 3 came back").first.wait_for()
+    async with Admin(visitor.cluster.bootstrap) as admin:
+        await admin.delete_topics(["struck"])
+    await newest.get_by_text("the topic was deleted").wait_for()
+
+
+async def test_each_of_1050_partitions_is_found_on_the_timeline_and_the_map(visitor: Visitor) -> None:
+    page = visitor.page
+    await visitor.cluster.create_topic("wide", partitions=1_050, replicas=1)
+    try:
+        for path, name in (("/timeline", "Leaders at this moment"), ("/map", "As a list")):
+            await visitor.open(f"{path}?topic=wide&skip=1000")
+            await visitor.card(name).get_by_text("1,001 to 1,050 of 1,050").wait_for()
+            await visitor.row(name, "wide-1000").wait_for()
+            await visitor.screenshot(path[1:])
+            await page.get_by_role("searchbox").fill("WIDE-1049")
+            await visitor.row(name, "wide-1049").wait_for()
+            await visitor.card(name).get_by_text("1 in all").wait_for()
+        await visitor.row("As a list", "wide-1049").get_by_role("button").click()
+        await page.locator("dialog", has_text="wide-1049 is led by").wait_for()
+        await page.keyboard.press("Escape")
+        await page.get_by_role("searchbox").fill("wide")
+        picture = page.get_by_role("navigation", name="Paging of Brokers")
+        await picture.get_by_role("button", name="Next").click()
+        await picture.get_by_text("1,001 to 1,050 of 1,050").wait_for()
+        await page.reload()
+        await picture.get_by_text("1,001 to 1,050 of 1,050").wait_for()
+    finally:
+        async with Admin(visitor.cluster.bootstrap) as admin:
+            await admin.delete_topics(["wide"])

@@ -31,3 +31,6 @@ async def test_every_node_shows_and_steers_a_link(cluster, new_cluster):
     for action, state in (("pause", "paused"), ("resume", "active")):
         await browser.change("POST", f"/links/{LINK}/{action}", {})
         assert (await browser.get(f"/links/{LINK}"))["link"]["state"] == state
+    assert (await browser.ask("POST", f"/links/{LINK}/pause", None))[0] == 204
+    retry = {"fingerprint": link["fingerprint"], "state": "active"}
+    assert (await browser.ask("POST", f"/links/{LINK}/resume", retry))[0] == 409

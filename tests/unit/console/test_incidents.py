@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from raftkafka.console.api.incidents import GAP_MS, Incident, Past, incidents_of
-from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionCause, PartitionEvent
+from raftkafka.console.api.incidents import GAP_MS, Incident, Past, grouped, incident_of
+from raftkafka.metadata.image import PartitionState
+from raftkafka.model.api.history import PartitionCause, PartitionEvent
 from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId
 
 CREATED, FENCED, BACK = PartitionCause.CREATED, PartitionCause.BROKER_SILENT, PartitionCause.BROKER_BACK
@@ -23,11 +24,11 @@ def told(*events: tuple[str, int, int, PartitionCause, int, int]) -> list[Incide
         )
         histories.setdefault((topic, index), []).append(event)
     past = [
-        Past(topic, index, DescribePartitionHistoryResponse(events=tuple(history)), number)
+        Past(topic, PartitionState(index=index, replicas=(), isr=(), history=tuple(history)), number, event)
         for (topic, index), history in histories.items()
-        for number in range(len(history))
+        for number, event in enumerate(history)
     ]
-    return incidents_of(sorted(past, key=lambda each: each.event.time_ms))
+    return [incident_of(each) for each in grouped(sorted(past, key=lambda each: each.event.time_ms))]
 
 
 def test_a_broker_that_fails_is_one_incident() -> None:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.throughput import LogSize, Rate, Throughput, rates
+from raftkafka.console import throughput
+from raftkafka.console.throughput import INTERVAL_S, LogSize, Rate, Throughput, rates
 
 ORDERS = TopicPartition("orders", 0)
 
@@ -41,3 +44,31 @@ def test_the_whole_cluster() -> None:
     assert measured.total is None
     measured.by_topic = {"orders": Rate(1.0, 10.0), "clicks": Rate(2.0, 30.0)}
     assert measured.total == pytest.approx((3.0, 40.0))
+
+
+async def test_a_broker_that_does_not_answer_neither_stalls_nor_distorts_the_rate(monkeypatch) -> None:
+    loop, measured = asyncio.get_running_loop(), Throughput()
+    now_s, waits_s, seen = loop.time(), [0, 3, 0, 3], []
+    began_s, ended = now_s, asyncio.Event()
+
+    async def ask() -> dict[TopicPartition, LogSize]:
+        nonlocal now_s
+        if not waits_s:
+            ended.set()
+            raise TimeoutError
+        written = round(100 * (now_s - began_s))
+        now_s += waits_s.pop(0)
+        return {ORDERS: LogSize(0, written, None)}
+
+    async def pause(seconds: float) -> None:
+        nonlocal now_s
+        seen.append((seconds, measured.total and round(measured.total.records_per_s)))
+        now_s += seconds
+
+    monkeypatch.setattr(loop, "time", lambda: now_s)
+    monkeypatch.setattr(throughput.runner, "pause", pause)
+    measured.look(ask)
+    await ended.wait()
+    measured.stop()
+    assert seen[1:4] == [(INTERVAL_S, 100)] * 3
+    assert seen[4][1] is None

@@ -9,6 +9,7 @@ import pytest
 from raftkafka.metadata.risks import NAMES_MAX, ClusterFacts, PartitionFacts, TopicFacts, assess
 from raftkafka.model.api.cluster import DescribeQuorumResponse, QuorumReplica
 from raftkafka.model.disk_room import DiskRoom
+from raftkafka.model.risks import RiskKind
 from raftkafka.model.slices import PAUSE
 
 GIB = 1 << 30
@@ -153,3 +154,11 @@ def test_a_remedy_lowers_min_insync_replicas_only_where_that_ends_the_risk():
                 after = small(brokers, topic(replicas, least=len(replicas) - 1), leaving=leaving)
                 assert not any(each.partitions for each in after.risks)
     assert lowered
+
+
+@pytest.mark.parametrize(("crashed", "stopped"), [([2], 0), ([1, 2], 1)])
+def test_without_a_controller_a_leader_that_is_down_is_not_replaced(crashed, stopped):
+    found = assessed(topic(least=1, leader=2), topic(least=1, leader=0), crashed=crashed)
+    assert (found.down, found.has_controller) == (set(crashed), not stopped)
+    assert (found.partitions_with(RiskKind.NO_LEADER), found.under_replicated) == (stopped, 2)
+    assert ("no-quorum" in found.risks[0].remedy) == bool(stopped)

@@ -60,6 +60,9 @@ function stop() {
   clearTimeout(timer);
   source?.close();
   source = null;
+  // A sample without figures: a chart neither bridges the gap nor goes on showing the last rate.
+  const last = history.stats.at(-1);
+  if (last && !last.isGap) emit("stats", { time_ms: last.time_ms, isGap: true });
 }
 
 function emit(name, detail) {

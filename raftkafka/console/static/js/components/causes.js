@@ -5,6 +5,7 @@ import { LANGUAGES, language, t } from "../i18n/texts.js";
 
 /** `text` is the node's own description, the fallback for causes that this page does not know. */
 export function causeText({ cause, node_id: node, text = t("cause.unknown") }) {
+  if (cause === "reassignment" && isNode(node)) return t("cause.drained", { node });
   return `cause.${cause}` in LANGUAGES[language()] ? t(`cause.${cause}`, { node }) : text;
 }
 

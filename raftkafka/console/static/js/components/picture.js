@@ -33,7 +33,8 @@ export class Picture {
 
   set(brokers, partitions) {
     Object.assign(this, { brokers, partitions });
-    this.at = null;
+    if (this.at !== null && (this.at.index >= partitions.length || this.at.line >= brokers.length)) this.at = null;
+    this.onPoint(this.at === null ? null : this.#cell(this.at)); // the words about the cell may be outdated
     this.element.setAttribute("aria-label", `${this.label}: ${brokers.length} x ${partitions.length}`);
     this.#later();
   }

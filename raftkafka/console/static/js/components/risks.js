@@ -8,7 +8,12 @@ import { duration, number } from "../format.js";
 const NAMES_SHOWN = 3;
 const OF_EVERY_SINGLE_NODE = ["too_few_voters", "single_replica"];
 /** The remedies that depend on the kind of the risk too. model/risks.py has the reasons. */
-const OWN_REMEDIES = { "renewal_refused mend_files": "risks.restart", "too_few_replicas add_brokers": "risks.lower_min_isr" };
+const OWN_REMEDIES = {
+  "no_controller start_nodes": "risks.start_voters",
+  "no_controller check_network": "risks.connect_voters",
+  "renewal_refused mend_files": "risks.restart",
+  "too_few_replicas add_brokers": "risks.lower_min_isr",
+};
 
 export function judge({ single_node, risks, brokers }) {
   if (!risks.length) return h("div.verdict", {}, t("verdict.good"));

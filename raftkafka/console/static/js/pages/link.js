@@ -1,13 +1,13 @@
 // One link: its problems and notes, the state and lag of its topics, and what it copies. Pause and resume.
 
 import { WATCH_MS, statePill, verdict } from "../components/link_state.js";
-import { button, card, countTile, head, searchField, topicLink } from "../components/parts.js";
+import { button, card, countTile, head, topicLink } from "../components/parts.js";
 import { bytesRate, number } from "../format.js";
 import { get, post, segment } from "../api.js";
 import { h, put } from "../dom.js";
 import { say, sayProblem } from "../components/notice.js";
-import { Table } from "../components/table.js";
-import { keepFresh } from "../fresh.js";
+import { pagedList } from "../components/list.js";
+import { showOutcomes } from "../components/outcomes.js";
 import { t } from "../i18n/texts.js";
 
 const TOPIC_PROBLEMS_MAX = 10;
@@ -16,15 +16,20 @@ export async function open({ root, params, signal, title }) {
   const name = params.link;
   const base = `/links/${segment(name)}`;
   title(name);
-  const asked = { search: "" };
-  const table = new Table({ label: t("nav.topics"), key: (row) => row.name, columns: columns(), empty: t("links.topics.none") });
-  const [state, tiles, problems, note, facts] = [h("div"), h("div.tiles"), h("div.stack.maybe"), h("span"), h("dl.facts")];
-  const pause = button(t("links.pause"), () => change("pause", t("links.paused", { name })));
-  const resume = button(t("links.resume"), () => change("resume", t("links.resumed", { name })));
-  const line = await keepFresh(signal, async () => {
-    const found = await get(base, asked, signal);
+  let shown = null;
+  const [state, tiles, problems, facts] = [h("div"), h("div.tiles"), h("div.stack.maybe"), h("dl.facts")];
+  const pause = button(t("links.pause"), () => change((seen) => post(`${base}/pause`, seen).then(() => say(t("links.paused", { name })))));
+  const resume = button(t("links.resume"), () => change(resumeAndTell));
+  const list = await pagedList(signal, {
+    title: t("nav.topics"), search: t("links.topics.search"), fresh: { every_ms: WATCH_MS },
+    load: (asked) => get(base, asked, signal), rows: "topics", onAnswer: show,
+    table: { key: (row) => row.name, columns: columns(), sorted: { name: "problem", down: false }, empty: t("links.topics.none") },
+  });
+
+  function show(found) {
     const { link } = found;
     const { kind, text } = verdict(link);
+    shown = link;
     pause.hidden = link.state !== "active";
     resume.hidden = link.state !== "paused" && !(link.state === "active" && link.stopped_topic_count);
     resume.textContent = link.state === "paused" ? t("links.resume") : t("links.retry");
@@ -32,26 +37,37 @@ export async function open({ root, params, signal, title }) {
     renew(problems, ...problemsOf(found).map((each) => h("div.problem", {}, each)), ...link.notes.map((each) => h("p.muted", {}, each)));
     renew(tiles, ...tilesOf(link));
     renew(facts, ...factsOf(found).flatMap(([term, value]) => [h("dt", {}, term), h("dd", {}, value)]));
-    put(note, found.total > found.topics.length ? t("links.topics.some", { shown: number(found.topics.length), total: number(found.total) }) : null);
-    table.setRows(found.topics);
-  }, { every_ms: WATCH_MS });
-
-  async function change(action, done) {
-    try {
-      await post(`${base}/${action}`);
-      say(done);
-    } catch (error) {
-      sayProblem(error);
-    }
-    line.refresh();
   }
 
-  const search = searchField(t("links.topics.search"), (text) => {
-    asked.search = text.trim();
-    line.refresh();
-  });
-  put(root, head(name, { trail: [[t("nav.links"), "/links"]], actions: [resume, pause] }), line, state, problems, tiles,
-    card(t("nav.topics"), table.element, { inside: false, note, actions: [search] }), card(t("configs"), facts));
+  async function change(step) {
+    await step({ fingerprint: shown.fingerprint, state: shown.state }).catch((error) => {
+      if (error.name !== "AbortError") sayProblem(error.code === "LINK_CHANGED" ? t("links.changed", { name }) : error);
+    });
+    list.refresh();
+  }
+
+  /** Resuming also gives the stopped topics another try. */
+  async function resumeAndTell(seen) {
+    const tried = shown.stopped_topic_count ? await stoppedTopics(base, signal) : new Map();
+    await post(`${base}/resume`, seen);
+    say(t(seen.state === "paused" ? "links.resumed" : "links.retried", { name }));
+    if (tried.size === 0) return;
+    const stopped = await stoppedTopics(base, signal);
+    showOutcomes(t("links.retry"), [...tried.keys()].map((topic) => ({ name: topic, error: stopped.get(topic) ?? null, text: t("links.tried") })));
+  }
+
+  put(root, head(name, { trail: [[t("nav.links"), "/links"]], actions: [resume, pause] }), list.line, state, problems, tiles, list.element, card(t("configs"), facts));
+}
+
+/** The problem of each stopped topic, by its name. These topics come first. */
+async function stoppedTopics(base, signal) {
+  const found = new Map();
+  for (let offset = 0; ;) {
+    const { topics, link } = await get(base, { offset }, signal);
+    for (const each of topics) if (each.state === "stopped") found.set(each.name, each.problem ?? t("links.state.stopped"));
+    offset += topics.length;
+    if (topics.length === 0 || offset >= link.stopped_topic_count) return found;
+  }
 }
 
 /** Keeps content that has not changed, so that a selection of its text survives the refresh. */
@@ -62,7 +78,8 @@ function renew(element, ...children) {
 /** A row of the table has room for only the beginning of a problem. */
 function problemsOf({ link, topics }) {
   const troubled = topics.filter((each) => each.problem !== null).slice(0, TOPIC_PROBLEMS_MAX);
-  return [...link.problems, ...troubled.map((each) => [h("code", {}, each.name), " ", each.problem])];
+  const others = link.troubled_topic_count - troubled.length;
+  return [...link.problems, ...troubled.map((each) => [h("code", {}, each.name), " ", each.problem]), ...(others > 0 ? [t("links.others", { count: others, shown: number(others) })] : [])];
 }
 
 function tilesOf(link) {
@@ -95,10 +112,10 @@ function factsOf({ link, copies, throttle_bytes_per_s: rate }) {
 
 function columns() {
   return [
-    { name: "name", title: t("topic"), width: "minmax(100px, 1.5fr)", show: (row) => topicLink(row.name), sort: (row) => row.name },
-    { name: "state", title: t("state"), width: "90px", show: (row) => statePill(row.state), sort: (row) => row.state },
-    { name: "partitions", title: t("partitions"), right: true, width: "80px", show: (row) => number(row.partitions), sort: (row) => row.partitions },
-    { name: "lag", title: t("lag"), right: true, width: "minmax(60px, 110px)", show: (row) => number(row.lag), sort: (row) => row.lag },
-    { name: "problem", title: t("links.problem"), width: "minmax(160px, 3fr)", show: (row) => (row.problem === null ? "" : h("span.bad", { title: row.problem }, row.problem)) },
+    { name: "name", title: t("topic"), width: "minmax(100px, 1.5fr)", show: (row) => topicLink(row.name), sort: true },
+    { name: "state", title: t("state"), width: "90px", show: (row) => statePill(row.state), sort: true },
+    { name: "partitions", title: t("partitions"), right: true, width: "80px", show: (row) => number(row.partitions), sort: true },
+    { name: "lag", title: t("lag"), right: true, width: "minmax(60px, 110px)", show: (row) => number(row.lag), sort: true },
+    { name: "problem", title: t("links.problem"), width: "minmax(160px, 3fr)", show: (row) => (row.problem === null ? "" : h("span.bad", { title: row.problem }, row.problem)), sort: true },
   ];
 }

@@ -32,14 +32,14 @@ async function openCluster({ root, signal }) {
   const raftNote = h("span");
   let line = null;
   line = await keepFresh(signal, async () => {
-    const cluster = await get("/cluster", {}, signal).catch((error) => {
-      put(verdict); // the last verdict may no longer be true
+    const cluster = await get("/cluster", { sizes: false }, signal).catch((error) => {
+      verdict.querySelector(".verdict:not(.warn, .bad)")?.remove(); // old risks stay and are marked, but no old all-clear
       throw error;
     });
     put(verdict, judge(cluster));
     put(tiles, tilesOf(cluster));
     brokers.setRows(cluster.brokers);
-    raft.setRows(raftRows(cluster.raft));
+    raft.setRows(raftRows(cluster));
     if (cluster.throughput === null) setTimeout(() => line?.refresh(), FIRST_RATES_MS);
     put(raftNote, t("raft.note", { term: number(cluster.raft.term), index: number(cluster.raft.commit_index) }));
   });
@@ -60,7 +60,7 @@ function tilesOf({ controller_id, brokers, counts, throughput, backup, risks }) 
       : tile(t("brokers.online"), `${number(online)} / ${number(brokers.length)}`, { ...alarm(online < brokers.length, "warn"), href: "#/brokers" }),
     countTile(t("nav.topics"), counts.topics, { href: "#/topics" }),
     countTile(t("partitions"), counts.partitions, { href: "#/map" }),
-    countTile(t("under_replicated"), counts.under_replicated, { ...alarm(counts.under_replicated, "warn"), href: "#/map" }),
+    countTile(t("under_replicated"), counts.under_replicated, { ...alarm(counts.under_replicated, "warn"), href: counts.under_replicated ? "#/map?only=under" : "#/map" }),
     countTile(t("under_min_isr"), counts.under_min_isr, alarm(counts.under_min_isr, "bad")),
     countTile(t("no_leader"), counts.offline, alarm(counts.offline, "bad")),
     countTile(t("groups"), counts.groups, { href: "#/groups" }),
@@ -84,27 +84,31 @@ function charts(signal) {
   return h("div.charts", {}, wanted);
 }
 
+/** That a broker is down matters more than that it is being drained. */
+export const stateOf = ({ state, draining }) => (state === "online" && draining ? "draining" : state);
+
 export function brokerColumns() {
   return [
     { name: "id", title: t("broker"), width: "56px", show: (row) => h("a", { href: `#/brokers/${row.id}` }, String(row.id)), sort: (row) => row.id },
     { name: "host", title: t("address"), width: "minmax(110px, 1.6fr)", mono: true, show: (row) => `${row.host}:${row.port}`, sort: (row) => row.host },
-    { name: "rack", title: t("rack"), width: "minmax(40px, .7fr)", show: (row) => row.rack ?? "–", sort: (row) => row.rack ?? "" },
-    { name: "state", title: t("state"), width: "86px", show: (row) => brokerState(row.state), sort: (row) => row.state },
+    { name: "rack", title: t("rack"), width: "minmax(40px, .7fr)", show: (row) => row.rack ?? "–", sort: (row) => row.rack },
+    { name: "state", title: t("state"), width: "86px", show: (row) => brokerState(stateOf(row)), sort: stateOf },
     { name: "leaders", title: t("leaders"), right: true, width: "64px", show: (row) => number(row.leaders), sort: (row) => row.leaders },
     { name: "replicas", title: t("replicas"), right: true, width: "72px", show: (row) => number(row.replicas), sort: (row) => row.replicas },
     { name: "size", title: t("size"), right: true, width: "84px", show: (row) => bytes(row.size_bytes), sort: (row) => row.size_bytes },
   ];
 }
 
-function raftRows({ leader_id, voters, observers, lag }) {
-  const row = (kind) => (id) => ({ id, role: id === leader_id ? "leader" : kind, lag: lag[id] ?? null });
+function raftRows({ raft: { leader_id, voters, observers, lag }, brokers }) {
+  const offline = brokers.filter(({ state }) => state === "offline").map(({ id }) => id);
+  const row = (kind) => (id) => ({ id, role: id === leader_id ? "leader" : kind, lag: lag[id] ?? null, isOffline: offline.includes(id) });
   return [...voters.map(row("voter")), ...observers.map(row("observer"))];
 }
 
 function raftColumns() {
   return [
     { name: "id", title: t("node"), width: "56px", show: (row) => String(row.id), sort: (row) => row.id },
-    { name: "role", title: t("raft.role"), show: (row) => pill(t(`raft.${row.role}`), row.role === "leader" ? "good" : ""), sort: (row) => row.role },
-    { name: "lag", title: t("raft.lag"), right: true, show: (row) => number(row.role === "leader" ? 0 : row.lag), sort: (row) => row.lag ?? -1 },
+    { name: "role", title: t("raft.role"), show: (row) => [pill(t(`raft.${row.role}`), row.role === "leader" ? "good" : ""), row.isOffline && [" ", brokerState("offline")]], sort: (row) => row.role },
+    { name: "lag", title: t("raft.lag"), right: true, show: (row) => number(row.role === "leader" ? 0 : row.lag), sort: (row) => row.lag },
   ];
 }

@@ -1,32 +1,26 @@
 // The overview for a user who may not describe the cluster: the topics and groups that she may see.
 
-import { card, groupPath, head, topicLink } from "../components/parts.js";
+import { groupPath, head, topicLink } from "../components/parts.js";
 import { h, put } from "../dom.js";
 import { number, short } from "../format.js";
-import { Table } from "../components/table.js";
-import { allTopics } from "./topics.js";
 import { get } from "../api.js";
 import { groupState } from "./groups.js";
-import { keepFresh } from "../fresh.js";
+import { pagedList } from "../components/list.js";
 import { t } from "../i18n/texts.js";
 
 export async function open({ root, signal }) {
-  const topics = new Table({ label: t("nav.topics"), key: (row) => row.name, short: true, empty: t("permitted.no_topics"), columns: [
-    { name: "name", title: t("topic"), width: "minmax(120px, 2fr)", show: (row) => topicLink(row.name), sort: (row) => row.name },
-    { name: "partitions", title: t("partitions"), right: true, show: (row) => number(row.partitions), sort: (row) => row.partitions },
-    { name: "records", title: t("records"), right: true, show: (row) => short(row.records), sort: (row) => row.records ?? -1 },
-  ] });
-  const groups = new Table({ label: t("nav.groups"), key: (row) => row.id, short: true, empty: t("permitted.no_groups"), columns: [
-    { name: "id", title: t("group"), width: "minmax(120px, 2fr)", show: (row) => h("a", { href: groupPath(row.id) }, row.id), sort: (row) => row.id },
-    { name: "state", title: t("state"), show: (row) => groupState(row.state), sort: (row) => row.state },
-    { name: "lag", title: t("lag"), right: true, show: (row) => number(row.total_lag), sort: (row) => row.total_lag ?? -1 },
-  ] });
-  const line = await keepFresh(signal, async () => {
-    const [listed, found] = await Promise.all([allTopics({}, signal), get("/groups", {}, signal)]);
-    topics.setRows(listed.topics);
-    groups.setRows(found.groups);
-  });
-  put(root, head(t("nav.overview")), line, h("p.muted", {}, t("permitted.text")), h("div.columns", {},
-    card(t("nav.topics"), topics.element, { inside: false }),
-    card(t("nav.groups"), groups.element, { inside: false })));
+  const list = (name, title, table) => pagedList(signal, { title, search: t(`permitted.search.${name}`), prefix: `${name}_`, load: (asked) => get(`/${name}`, asked, signal), rows: name, table: { short: true, ...table } });
+  const lists = await Promise.all([
+    list("topics", t("nav.topics"), { key: (row) => row.name, sorted: { name: "name", down: false }, empty: t("permitted.no_topics"), columns: [
+      { name: "name", title: t("topic"), width: "minmax(120px, 2fr)", show: (row) => topicLink(row.name), sort: true },
+      { name: "partitions", title: t("partitions"), right: true, show: (row) => number(row.partitions), sort: true },
+      { name: "records", title: t("records"), right: true, show: (row) => short(row.records), sort: true },
+    ] }),
+    list("groups", t("nav.groups"), { key: (row) => row.id, empty: t("permitted.no_groups"), columns: [
+      { name: "id", title: t("group"), width: "minmax(120px, 2fr)", show: (row) => h("a", { href: groupPath(row.id) }, row.id), sort: true },
+      { name: "state", title: t("state"), show: (row) => groupState(row.state), sort: true },
+      { name: "lag", title: t("lag"), right: true, show: (row) => number(row.total_lag), sort: true },
+    ] }),
+  ]);
+  put(root, head(t("nav.overview")), h("p.muted", {}, t("permitted.text")), h("div.columns", {}, lists.map(({ element }) => element)));
 }

@@ -21,6 +21,7 @@ async function read(name, signal) {
   const response = await fetch(`${FOLDER}${segment(name)}.md`, { signal }).catch((error) => {
     throw error.name === "AbortError" ? error : new ApiError(0, "UNREACHABLE", "");
   });
+  if (response.status >= 500) throw new ApiError(response.status, `HTTP ${response.status}`, response.statusText);
   if (!response.ok) throw new Error(t("runbooks.missing", { name }));
   return response.text();
 }
