@@ -46,6 +46,10 @@ export async function open({ root, query, signal, title }) {
 
   function show(state) {
     past = state.timeline;
+    if (at > past.last_ms && !signal.aborted) { // the future is not known
+      at = null;
+      rememberAlso({ at });
+    }
     put(agreed, lastAgreed(state.has_controller));
     put(forgotten, state.forgotten ? h("p.warn", { role: "status" }, t("timeline.forgotten", { count: state.forgotten, partitions: number(state.forgotten) })) : null);
     showMoment();
