@@ -35,15 +35,6 @@ def owner_of(topic: str) -> str:
     return topic.removeprefix(PREFIX)
 
 
-def goes_with_target(schedule: str) -> bool:
-    """Whether the deletion of its target deletes this schedule, and does not only empty it.
-
-    The next delayed record creates a default schedule again, in the shape of the new target. A write to any other name
-    would create an ordinary topic, which delivers nothing.
-    """
-    return schedule.startswith(PREFIX)
-
-
 def target_of(configs: Mapping[str, str]) -> str:
     """The target of a topic with these configs, or "" if it is no schedule."""
     return configs.get(TARGET_CONFIG, "")

@@ -1,13 +1,13 @@
 """Finds open transactions in partitions and matches them with their coordinators' state.
 
 An open transaction holds back the last stable offset. A transaction that no coordinator knows is hanging: it stays open
-until an operator ends it.
+until an operator ends it. Invariant: a transaction whose id the user may not describe is never taken for a hanging one.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.partition_history import at
@@ -22,6 +22,8 @@ from raftkafka.model.topics import TRANSACTIONS_TOPIC
 
 PARTITIONS_MAX: Final = 500
 """Per request."""
+PRODUCERS_MAX: Final = 10_000
+"""Per request."""
 _OUTCOMES: Final = {"CompleteCommit": "commit", "CompleteAbort": "abort"}
 
 
@@ -33,6 +35,8 @@ class OpenTransaction:
     producer: ActiveProducer
     transactional_id: str | None = None
     description: TransactionDescription | None = None
+    is_hidden: bool = False
+    """A coordinator knows the producer, under an id that the user may not describe."""
 
     @property
     def start_offset(self) -> int:
@@ -41,6 +45,8 @@ class OpenTransaction:
     @property
     def is_hanging(self) -> bool:
         """No coordinator will write a marker to the partition."""
+        if self.is_hidden:
+            return False
         return self.description is None or self.topic_partition not in self.description.topic_partitions
 
     @property
@@ -64,6 +70,37 @@ class OpenTransaction:
             producer_id=self.producer.producer_id,
             producer_epoch=self.producer.producer_epoch,
             coordinator_epoch=self.producer.coordinator_epoch,
+        )
+
+
+class Findings(NamedTuple):
+    """The result of a search for hanging transactions."""
+
+    hanging: list[OpenTransaction]
+    recent: list[OpenTransaction]
+    """They hang too, but have written since the given time."""
+    hidden: list[OpenTransaction]
+    """They may or may not hang."""
+
+
+async def search_hanging(admin: Admin, partitions: Iterable[TopicPartition], *, written_before_ms: int) -> Findings:
+    """Raises as `open_transactions`."""
+    found = await open_transactions(admin, partitions)
+    hanging = [each for each in found if each.is_hanging]
+    return Findings(
+        hanging=[each for each in hanging if each.producer.last_timestamp < written_before_ms],
+        recent=[each for each in hanging if each.producer.last_timestamp >= written_before_ms],
+        hidden=[each for each in found if each.is_hidden],
+    )
+
+
+def check_visible(found: Iterable[OpenTransaction]) -> None:
+    """Raises ApiError if one of these cannot be judged with the user's ACLs."""
+    if (first := next((each for each in found if each.is_hidden), None)) is not None:
+        raise ApiError(
+            ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+            f"the transaction from offset {first.start_offset} of {first.topic_partition} may be live: "
+            "to judge or end it, this user needs DESCRIBE on its transactional id",
         )
 
 
@@ -106,8 +143,14 @@ async def _explained(
     if not found:
         return []
     await _check_coordinators(admin)
-    listed = await admin.list_transactions(producer_ids=sorted({each.producer_id for each in found.values()}))
-    names = {each.producer_id: each.transactional_id for each in listed}
+    producers = sorted({each.producer_id for each in found.values()})
+    listed = [
+        each
+        for at in range(0, len(producers), PRODUCERS_MAX)
+        for each in await admin.list_transactions(producer_ids=producers[at : at + PRODUCERS_MAX])
+    ]
+    names = {each.producer_id: each.transactional_id for each in listed if each.transactional_id}
+    hidden = {each.producer_id for each in listed if not each.transactional_id}
     descriptions = await describe_known(admin, names.values())
     known = [
         OpenTransaction(
@@ -115,6 +158,7 @@ async def _explained(
             producer=producer,
             transactional_id=names.get(producer.producer_id),
             description=descriptions.get(names.get(producer.producer_id, "")),
+            is_hidden=producer.producer_id in hidden,
         )
         for (place, _), producer in found.items()
     ]
@@ -181,20 +225,24 @@ async def _check_coordinators(admin: Admin) -> None:
 
 async def describe_known(admin: Admin, names: Iterable[str]) -> dict[str, TransactionDescription]:
     """Describe transactional ids, omitting any that have expired."""
-    found: dict[str, TransactionDescription] = {}
-    for name in names:
-        try:
-            found |= await admin.describe_transactions([name])
-        except ApiError as error:
-            if error.code is not ErrorCode.TRANSACTIONAL_ID_NOT_FOUND:
-                raise
-    return found
+    wanted = list(names)
+    try:
+        return await admin.describe_transactions(wanted)
+    except ApiError as error:
+        if error.code is not ErrorCode.TRANSACTIONAL_ID_NOT_FOUND:
+            raise
+    if (half := len(wanted) // 2) == 0:
+        return {}
+    return await describe_known(admin, wanted[:half]) | await describe_known(admin, wanted[half:])
 
 
 def why_held(found: OpenTransaction) -> Iterator[str]:
     """Explain why the last stable offset is stuck and how to release it."""
     producer, described, start = found.producer, found.description, found.start_offset
     wait = f"Consumers with read_committed wait at offset {start}:"
+    if found.is_hidden:
+        yield f"{wait} a transaction of producer {producer.producer_id} is open there. Its details need DESCRIBE on its transactional id."
+        return
     if described is None or found.is_hanging:
         yield (
             f"{wait} a transaction of producer {producer.producer_id} is open there, and its last record was written at {at(producer.last_timestamp)}. "
@@ -212,7 +260,7 @@ def why_held(found: OpenTransaction) -> Iterator[str]:
 
 
 def holder_document(found: OpenTransaction) -> dict[str, Any]:
-    """Times in milliseconds since the epoch; null where no coordinator knows the transaction."""
+    """Times in milliseconds since the epoch; null where no coordinator knows the transaction, or its id is hidden."""
     described = None if found.is_hanging else found.description
     started_ms = None if described is None else described.transaction_start_time_ms
     return {
@@ -223,5 +271,5 @@ def holder_document(found: OpenTransaction) -> dict[str, Any]:
         "state": None if described is None else described.state,
         "started": started_ms,
         "times_out": None if described is None or started_ms is None else started_ms + described.transaction_timeout_ms,
-        "hanging": found.is_hanging,
+        "hanging": None if found.is_hidden else found.is_hanging,
     }

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Mapping
-from heapq import nsmallest
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from raftkafka.client.admin.many import ask_each
+from raftkafka.client.admin.waiting_records import DueOrder, NextRecord
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.schedules import DescribedSchedule
@@ -18,21 +18,13 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.schedules import PREFIX, TARGET_CONFIG
+from raftkafka.model.slices import sliced
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
 
 Targets = Mapping[str, str | None]
 """The target of each schedule. It is None if the user may not see it."""
-
-
-class NextRecord(NamedTuple):
-    """A record that waits. Records sort in the order in which they are due."""
-
-    due_ms: int
-    place: TopicPartition
-    offset: int
-    refusal: str | None
 
 
 @frozen
@@ -54,7 +46,7 @@ class ScheduleReport:
 
     @property
     def next_due_ms(self) -> int | None:
-        return min((each.due_ms for each in _listed(self.described)), default=None)
+        return min((each.due_ms for partition in self.described.values() for each in partition.next), default=None)
 
     @property
     def obstacle(self) -> str | None:
@@ -103,15 +95,18 @@ async def report_on(admin: Admin, targets: Targets, *, wait_s: float | None = No
 
 async def next_records(admin: Admin, reports: Iterable[ScheduleReport], limit: int) -> list[NextRecord]:
     """The records of these schedules that are due first. Raises ApiError."""
-    # A report has the first record of each partition. Only the `limit` earliest partitions can contribute.
-    first = nsmallest(limit, [record for each in reports for record in _listed(each.described)])
-    return nsmallest(limit, _listed(await admin.describe_schedule([each.place for each in first], limit=limit)))
+    return await DueOrder(admin, occupied(reports)).take(limit)
+
+
+def occupied(reports: Iterable[ScheduleReport]) -> list[TopicPartition]:
+    """The partitions in which records wait."""
+    return [place for each in reports for place, described in each.described.items() if described.waiting]
 
 
 def by_place(records: Iterable[NextRecord]) -> dict[TopicPartition, dict[int, NextRecord]]:
-    """The records of each partition by their offsets, so that they can be fetched together."""
+    """The records of each partition by their offsets, so that they can be fetched together. May pause."""
     found: dict[TopicPartition, dict[int, NextRecord]] = {}
-    for each in records:
+    for each in sliced(records):
         found.setdefault(each.place, {})[each.offset] = each
     return found
 
@@ -135,11 +130,3 @@ async def _report(admin: Admin, topic: TopicMetadata, target: str | None, wait_s
     return ScheduleReport(
         topic=topic.name, target=target, described=described, unanswered=dict(sorted(unanswered.items()))
     )
-
-
-def _listed(described: Mapping[TopicPartition, DescribedSchedule]) -> list[NextRecord]:
-    return [
-        NextRecord(each.due_ms, place, each.offset, each.refusal)
-        for place, partition in described.items()
-        for each in partition.next
-    ]

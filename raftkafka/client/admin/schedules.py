@@ -42,8 +42,10 @@ class ScheduleAdministration(ABC):
         wanted = dict.fromkeys(partitions, 0)
         return await ask_leaders(self._router, wanted, request, lambda each: each.partitions, timeout_s=self._timeout_s)
 
-    async def cancel_scheduled(self, partition: TopicPartition, offset: int) -> None:
+    async def cancel_scheduled(self, partition: TopicPartition, offset: int, *, topic_id: bytes | None = None) -> None:
         """Cancel the record that waits at this offset of a schedule. After a return, it is never delivered.
+
+        With `topic_id`, a schedule that was created again is refused with INCONSISTENT_TOPIC_ID: its offsets are reused.
 
         Raises:
             ApiError: OFFSET_OUT_OF_RANGE if no record waits there. After REQUEST_TIMED_OUT, the outcome is unknown.
@@ -53,8 +55,11 @@ class ScheduleAdministration(ABC):
         from raftkafka.model.errors import ApiError, ErrorCode
 
         def request(rows: Sequence[Row[Offset]]) -> CancelScheduled:
-            ((topic_id, index, _, wanted),) = rows
-            return CancelScheduled(topic_id=topic_id, partition=index, offset=wanted)
+            ((current, index, _, wanted),) = rows
+            if topic_id not in (None, current):
+                text = f"{partition.topic} was deleted and created again: nothing was cancelled"
+                raise ApiError(ErrorCode.INCONSISTENT_TOPIC_ID, text)
+            return CancelScheduled(topic_id=current, partition=index, offset=wanted)
 
         def answers(response: CancelScheduledResponse) -> tuple[CancelScheduledResponse]:
             # A second attempt could not tell its own cancellation from a delivery.

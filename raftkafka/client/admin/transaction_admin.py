@@ -50,6 +50,7 @@ class TransactionAdministration:
 
         See `TransactionListing` for `states`. `duration_ms` selects transactions that have been open for longer.
         `transactional_id_pattern` is a regular expression that must match the whole id. `on_offline` is as in `list_groups`.
+        With only `producer_ids`, an id that the user may not describe is listed with an empty name and state.
 
         Raises:
             ApiError: INVALID_REQUEST for an unknown state; REQUEST_TIMED_OUT if a broker does not respond, or
@@ -89,8 +90,8 @@ class TransactionAdministration:
         If the coordinator knows it, use `fence_producers`: this would abort part of a transaction that may still be committed.
 
         Raises:
-            ApiError: INVALID_PRODUCER_EPOCH, TRANSACTION_COORDINATOR_FENCED, ..., or REQUEST_TIMED_OUT where the answer is lost and the outcome is
-                not known.
+            ApiError: INVALID_PRODUCER_EPOCH, TRANSACTION_COORDINATOR_FENCED, TRANSACTIONAL_ID_AUTHORIZATION_FAILED if the producer
+                has an id that the user may not describe, ..., or REQUEST_TIMED_OUT where the answer is lost and the outcome is not known.
         """
         await self._transactions.end(spec, commits=False)
 

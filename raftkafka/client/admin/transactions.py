@@ -6,12 +6,13 @@ import asyncio
 import re
 from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from operator import attrgetter
 from random import Random
 from typing import Final
 
 from raftkafka.client.admin.every_broker import OnOffline, ask_every_broker
-from raftkafka.client.admin.many import ask_each
+from raftkafka.client.admin.many import AT_ONCE, ask_each
 from raftkafka.client.admin.refusals import check
 from raftkafka.client.admin.transaction_types import (
     AbortTransactionSpec,
@@ -30,6 +31,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import LeaderEpoch, NodeId, ProducerId
 
 _BACKOFF: Final = Backoff(first_s=0.05, max_s=1.0)
+_DESCRIBED_AT_ONCE: Final = 500
 _FENCE_TIMEOUT_MS: Final = 1_000
 """The transaction timeout of a fenced id until its next producer sets one."""
 
@@ -95,8 +97,32 @@ class Transactions:
 
     async def describe(self, transactional_ids: Iterable[str]) -> dict[str, TransactionDescription]:
         names = list(dict.fromkeys(transactional_ids))
-        found = await ask_each(self._describe, names)
-        return dict(zip(names, found, strict=True))
+        found: dict[str, TransactionDescription] = {}
+        if len(names) > AT_ONCE:
+            # The requests for single ids retry, and raise the errors.
+            with suppress(RaftKafkaError):
+                for at in range(0, len(names), _DESCRIBED_AT_ONCE):
+                    found |= await self._describe_together(names[at : at + _DESCRIBED_AT_ONCE])
+        left = [each for each in names if each not in found]
+        found.update(zip(left, await ask_each(self._describe, left), strict=True))
+        return {each: found[each] for each in names}
+
+    async def _describe_together(self, names: Sequence[str]) -> dict[str, TransactionDescription]:
+        """One request to each coordinator. Ids with an error are left out."""
+        lookup = FindCoordinator(key_type=KEY_TYPE_TRANSACTION, coordinator_keys=tuple(names))
+        places = (await self._router.ask_any(lookup, timeout_s=self._timeout_s)).coordinators
+        by_node: dict[NodeId, list[str]] = {}
+        for name, place in zip(names, places, strict=False):
+            if place.error_code is ErrorCode.NONE:
+                by_node.setdefault(place.node_id, []).append(name)
+        found = {}
+        for node, own in by_node.items():
+            request = transactions.DescribeTransactions(transactional_ids=tuple(own))
+            response = await (await self._router.channel(node)).request(request, timeout_s=self._timeout_s)
+            found |= {
+                each.transactional_id: _description(node, each) for each in response.transactions if not each.error_code
+            }
+        return found
 
     async def _describe(self, transactional_id: str) -> TransactionDescription:
         node, response = await self._ask_coordinator(
@@ -105,17 +131,7 @@ class Transactions:
             lambda answer: answer.transactions[0].error_code,
         )
         (found,) = response.transactions
-        return TransactionDescription(
-            coordinator_id=node,
-            state=found.transaction_state,
-            producer_id=found.producer_id,
-            producer_epoch=found.producer_epoch,
-            transaction_timeout_ms=found.transaction_timeout_ms,
-            transaction_start_time_ms=found.transaction_start_time_ms if found.transaction_start_time_ms >= 0 else None,
-            topic_partitions=tuple(
-                [TopicPartition(topic.name, partition) for topic in found.topics for partition in topic.partitions]
-            ),
-        )
+        return _description(node, found)
 
     async def fence(self, transactional_ids: Iterable[str]) -> dict[str, FencedProducer]:
         names = list(dict.fromkeys(transactional_ids))
@@ -231,6 +247,20 @@ class Transactions:
         if place.node_id not in self._router.view.brokers:
             await self._router.updated()
         return place.node_id
+
+
+def _description(node: NodeId, found: transactions.DescribedTransaction) -> TransactionDescription:
+    return TransactionDescription(
+        coordinator_id=node,
+        state=found.transaction_state,
+        producer_id=found.producer_id,
+        producer_epoch=found.producer_epoch,
+        transaction_timeout_ms=found.transaction_timeout_ms,
+        transaction_start_time_ms=found.transaction_start_time_ms if found.transaction_start_time_ms >= 0 else None,
+        topic_partitions=tuple(
+            [TopicPartition(topic.name, partition) for topic in found.topics for partition in topic.partitions]
+        ),
+    )
 
 
 _REASONS: Final = {

@@ -5,36 +5,36 @@ The brokers check the rights: Describe for each transactional id that is shown, 
 
 from __future__ import annotations
 
-from typing import Annotated, Final
+from collections.abc import Callable, Mapping, Sequence
+from typing import Annotated, Any, Final, Literal
 
 from raftkafka.broker.turns import in_slices
-from raftkafka.client.admin.open_transactions import describe_known, open_transactions
-from raftkafka.client.admin.transaction_ending import abort, abort_hanging
+from raftkafka.client.admin.admin import Admin
+from raftkafka.client.admin.open_transactions import OpenTransaction, describe_known, search_hanging
+from raftkafka.client.admin.transaction_ending import Expected, abort, abort_hanging
 from raftkafka.client.admin.transaction_types import TransactionDescription, TransactionListing
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.routes import Call, NoQuery, Nothing, Routes
-from raftkafka.console.api.schema import Natural, Range, Says, Size
+from raftkafka.console.api.listing import Limit, ListQuery, Total
+from raftkafka.console.api.routes import Call, NoQuery, Routes
+from raftkafka.console.api.schema import Natural, Range, Says
 from raftkafka.console.context import Context
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
-from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.model.rights import ANY_NAME, AclOperation, AclResourceType
 from raftkafka.model.slices import sliced
 
-TRANSACTIONS_MAX: Final = 500
-"""Maximum number of transactions per response."""
-DESCRIBED_MAX: Final = 100
-"""How many open transactions are described in detail; each costs a request to its coordinator."""
 OPEN_STATES: Final = frozenset({"Ongoing", "PrepareCommit", "PrepareAbort"})
 HANGING_AFTER_MS: Final = 900_000
 
 
 @frozen
-class TransactionsQuery:
-    search: Annotated[str, Size(0, 249), Says("a case-insensitive substring of the id")] = ""
+class TransactionsQuery(ListQuery):
+    sort: Annotated[
+        Literal["id", "state", "open", "ends", "coordinator"], Says("`open` is the age, and `ends` the deadline")
+    ] = "id"
     open: Annotated[bool, Says("only ids with an open transaction")] = False
-    offset: Natural = 0
-    limit: Annotated[int, Range(1, TRANSACTIONS_MAX)] = TRANSACTIONS_MAX
+    limit: Limit = 500
 
 
 @frozen
@@ -45,22 +45,24 @@ class TransactionPlace:
 
 @frozen
 class TransactionSummary:
-    """The last three fields are set only for the first hundred open transactions."""
+    """The last four fields are null unless a transaction is open."""
 
     id: str
     state: str
     producer_id: int
     coordinator: int
-    started_ms: int | None
-    timeout_ms: int | None
-    partitions: tuple[TransactionPlace, ...] | None
+    producer_epoch: int | None = None
+    started_ms: int | None = None
+    timeout_ms: int | None = None
+    partitions: tuple[TransactionPlace, ...] | None = None
 
 
 @frozen
 class Transactions:
-    total: int
+    total: Total
     transactions: tuple[TransactionSummary, ...]
     complete: Annotated[bool, Says("false while a partition of `__transaction_state` has no leader")]
+    now_ms: Annotated[int, Says("the time on this node, from which ages follow")]
 
 
 @frozen
@@ -68,7 +70,7 @@ class HangingQuery:
     written_before_ms: Annotated[
         int | None,
         Range(),
-        Says("only transactions that have written nothing since this time; null means 15 minutes ago"),
+        Says("transactions that have written since this time are listed as `recent`; null means 15 minutes ago"),
     ] = None
 
 
@@ -79,14 +81,41 @@ class HangingTransaction:
     start_offset: int
     producer_id: int
     last_write_ms: int
+    outcome: Annotated[str | None, Says("`commit` or `abort`: how the producer's last transaction ended, if known")]
 
 
 @frozen
 class HangingTransactions:
-    """Covers partitions that have a leader and that the caller may read."""
-
     hanging: tuple[HangingTransaction, ...]
+    recent: Annotated[tuple[HangingTransaction, ...], Says("those that hang too, and have a younger last record")]
+    complete: Annotated[bool, Says("false if one of the next three fields says that something was not judged")]
+    leaderless: Annotated[tuple[TransactionPlace, ...], Says("the partitions that could not be searched")]
+    hidden: Annotated[int, Says("open transactions of ids that the caller may not describe, once for each partition")]
+    all_topics: Annotated[bool, Says("false unless the caller may read every topic")]
 
+
+@frozen
+class ShownTransaction:
+    """Fields of the transaction as it was listed. 409 if the open one differs in one of them."""
+
+    producer_id: Natural | None = None
+    producer_epoch: Natural | None = None
+    started_ms: Natural | None = None
+
+
+@frozen
+class ShownHanging:
+    producer_id: Annotated[int | None, Range(), Says("as it was listed; 409 if the transaction has another")] = None
+
+
+_ORDERS: Final[Mapping[str, Callable[[TransactionSummary], Any]]] = {
+    "id": lambda row: row.id,
+    "state": lambda row: row.state,
+    "open": lambda row: None if row.started_ms is None else -row.started_ms,
+    "ends": lambda row: None if row.started_ms is None else row.started_ms + (row.timeout_ms or 0),
+    "coordinator": lambda row: row.coordinator,
+}
+_BY_TIME: Final = ("open", "ends")
 
 ROUTES: Final = Routes()
 
@@ -94,17 +123,17 @@ ROUTES: Final = Routes()
 @ROUTES.add("GET", "/transactions", "Transactional ids, with the start time and partitions of open transactions")
 async def list_transactions(call: Call[TransactionsQuery, None]) -> Transactions:
     query, admin = call.query, await call.context.admin()
-    wanted = query.search.lower()
     gaps: list[Exception] = []
     listed = await admin.list_transactions(states=sorted(OPEN_STATES) if query.open else (), on_offline=gaps.append)
-    found = [each for each in listed if wanted in each.transactional_id.lower()]
-    page = found[query.offset : query.offset + query.limit]
-    open_ids = [each.transactional_id for each in page if each.state in OPEN_STATES]
-    described = await describe_known(admin, open_ids[:DESCRIBED_MAX])
+    rows = await in_slices(lambda: [_listed(each) for each in sliced(listed) if query.matches(each.transactional_id)])
+    if query.sort in _BY_TIME:
+        rows = await _with_descriptions(admin, rows)
+    page = query.page(await in_slices(query.ordered, rows, _ORDERS[query.sort]))
     return Transactions(
-        total=len(found),
-        transactions=tuple([_summary(each, described.get(each.transactional_id)) for each in page]),
+        total=len(rows),
+        transactions=tuple(page if query.sort in _BY_TIME else await _with_descriptions(admin, page)),
         complete=not gaps,
+        now_ms=call.context.node.clock.now_ms(),
     )
 
 
@@ -114,32 +143,28 @@ async def find_hanging(call: Call[HangingQuery, None]) -> HangingTransactions:
     before_ms = call.query.written_before_ms
     if before_ms is None:
         before_ms = context.node.clock.now_ms() - HANGING_AFTER_MS
-    found = await open_transactions(await context.admin(), await _readable(context), written_before_ms=before_ms)
-    return HangingTransactions(
-        hanging=tuple(
-            [
-                HangingTransaction(
-                    topic=each.topic_partition.topic,
-                    partition=each.topic_partition.partition,
-                    start_offset=each.start_offset,
-                    producer_id=each.producer.producer_id,
-                    last_write_ms=each.producer.last_timestamp,
-                )
-                for each in found
-                if each.is_hanging
-            ]
+    led, leaderless, all_topics = await _partitions(context)
+    found = await search_hanging(await context.admin(), led, written_before_ms=before_ms)
+    return await in_slices(
+        lambda: HangingTransactions(
+            hanging=tuple(map(_hanging, sliced(found.hanging))),
+            recent=tuple(map(_hanging, sliced(found.recent))),
+            complete=all_topics and not leaderless and not found.hidden,
+            leaderless=_places(leaderless),
+            hidden=len(found.hidden),
+            all_topics=all_topics,
         )
     )
 
 
 @ROUTES.add("POST", "/transactions/{transaction}/abort", "Abort the open transaction of an id, and fence its producer")
-async def abort_transaction(call: Call[NoQuery, Nothing]) -> None:
-    name = call.path["transaction"]
+async def abort_transaction(call: Call[NoQuery, ShownTransaction]) -> None:
+    name, shown = call.path["transaction"], call.body
     await call.context.broker.admit_to_transaction(name)
     # A coordinator lookup would create the transaction state topic.
     if not call.context.broker.view.has_transactions:
         raise ApiError(ErrorCode.TRANSACTIONAL_ID_NOT_FOUND, f"there is no transactional id {name!r}")
-    await abort(await call.context.admin(), name)
+    await abort(await call.context.admin(), name, Expected(shown.producer_id, shown.producer_epoch, shown.started_ms))
 
 
 @ROUTES.add(
@@ -147,39 +172,74 @@ async def abort_transaction(call: Call[NoQuery, Nothing]) -> None:
     "/topics/{topic}/partitions/{partition}/transactions/{offset}/abort",
     "Abort the hanging transaction that is open from this offset on",
 )
-async def abort_in_partition(call: Call[NoQuery, Nothing]) -> None:
-    topic, partition = call.path["topic"], call.path["partition"]
-    await call.context.broker.partition(topic, partition)
-    await abort_hanging(await call.context.admin(), TopicPartition(topic, partition), call.path["offset"])
+async def abort_in_partition(call: Call[NoQuery, ShownHanging]) -> None:
+    place = TopicPartition(call.path["topic"], call.path["partition"])
+    await call.context.broker.partition(*place)
+    await abort_hanging(await call.context.admin(), place, call.path["offset"], producer_id=call.body.producer_id)
 
 
-async def _readable(context: Context) -> list[TopicPartition]:
-    """Partitions that have a leader and whose producers the caller may see."""
-    topics = await context.broker.topics()
+async def _partitions(context: Context) -> tuple[list[TopicPartition], list[TopicPartition], bool]:
+    """Those with and without a leader whose producers the caller may see, and whether the caller may read all topics."""
+    topics, view = await context.broker.topics(), context.broker.view
+
+    def sort_out() -> tuple[list[TopicPartition], list[TopicPartition], bool]:
+        led: list[TopicPartition] = []
+        leaderless: list[TopicPartition] = []
+        # The ACLs tell this, because the existence of a hidden topic must not.
+        all_topics = view.offers(AclOperation.READ, AclResourceType.TOPIC, ANY_NAME)
+        for topic in sliced(topics):
+            if not view.offers(AclOperation.READ, AclResourceType.TOPIC, topic.name):
+                all_topics = False
+            elif view.mirrored_by(topic.name) is None:  # the source's coordinators end the transactions of a copy
+                for each in sliced(topic.partitions):
+                    (leaderless if each.leader_id == NO_NODE else led).append(
+                        TopicPartition(topic.name, each.partition)
+                    )
+        return led, leaderless, all_topics
+
+    return await in_slices(sort_out)
+
+
+async def _with_descriptions(admin: Admin, rows: Sequence[TransactionSummary]) -> list[TransactionSummary]:
+    found = await describe_known(admin, [each.id for each in rows if each.state in OPEN_STATES])
     return await in_slices(
-        lambda: [
-            TopicPartition(topic.name, each.partition)
-            for topic in sliced(topics)
-            if context.broker.view.offers(AclOperation.READ, AclResourceType.TOPIC, topic.name)
-            for each in topic.partitions
-            if each.leader_id != NO_NODE
-        ]
+        lambda: [_described(each.id, found[each.id]) if each.id in found else each for each in sliced(rows)]
     )
 
 
-def _summary(listed: TransactionListing, found: TransactionDescription | None) -> TransactionSummary:
-    """The description is newer than the listing and takes precedence."""
-    is_open = found is not None and found.transaction_start_time_ms is not None
+def _listed(listed: TransactionListing) -> TransactionSummary:
     return TransactionSummary(
         id=listed.transactional_id,
-        state=listed.state if found is None else found.state,
+        state=listed.state,
         producer_id=listed.producer_id,
         coordinator=listed.coordinator_id,
-        started_ms=found.transaction_start_time_ms if found is not None else None,
-        timeout_ms=found.transaction_timeout_ms if found is not None and is_open else None,
-        partitions=tuple(
-            [TransactionPlace(topic=each.topic, partition=each.partition) for each in found.topic_partitions]
-        )
-        if found is not None and is_open
-        else None,
+    )
+
+
+def _described(name: str, found: TransactionDescription) -> TransactionSummary:
+    is_open = found.transaction_start_time_ms is not None
+    return TransactionSummary(
+        id=name,
+        state=found.state,
+        producer_id=found.producer_id,
+        coordinator=found.coordinator_id,
+        producer_epoch=found.producer_epoch if is_open else None,
+        started_ms=found.transaction_start_time_ms,
+        timeout_ms=found.transaction_timeout_ms if is_open else None,
+        partitions=_places(found.topic_partitions) if is_open else None,
+    )
+
+
+def _places(places: Sequence[TopicPartition]) -> tuple[TransactionPlace, ...]:
+    return tuple([TransactionPlace(topic=each.topic, partition=each.partition) for each in sliced(places)])
+
+
+def _hanging(found: OpenTransaction) -> HangingTransaction:
+    return HangingTransaction(
+        topic=found.topic_partition.topic,
+        partition=found.topic_partition.partition,
+        start_offset=found.start_offset,
+        producer_id=found.producer.producer_id,
+        last_write_ms=found.producer.last_timestamp,
+        outcome=found.outcome,
     )

@@ -35,7 +35,7 @@ class Sender:
         """Raises ApiError if it does not exist."""
         image, name = self._store.image, schedule.log.config.schedule_target
         if schedule.topic_partition.topic_id not in image.topics:
-            # The metadata is ahead of the replicas, and may already have a later topic of the target's name (D9).
+            # The metadata is ahead of this replica, and may already have a later topic of the target's name (D9).
             raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, f"the schedule {schedule.topic} is deleted")
         topic = image.topic_by_name(name)
         if topic is None:

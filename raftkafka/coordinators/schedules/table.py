@@ -5,13 +5,16 @@ Invariant (D8): only the leader of a topic that no link or restore fills deliver
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterator
+from heapq import merge
 from itertools import chain, islice
 
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.coordinators.rules.schedules.waiting import Entry
 from raftkafka.coordinators.schedules.delivery import Delivery, DeliveryParts
 from raftkafka.coordinators.schedules.receiving import Receiver
 from raftkafka.coordinators.schedules.replay import Replay
@@ -80,16 +83,19 @@ class Schedules:
     def deliveries(self) -> list[Delivery]:
         return [each.delivery for each in self._by_partition.values() if each.delivery is not None]
 
-    def describe(self, key: TopicIdPartition, limit: int) -> DescribedSchedule:
-        """Raises ApiError. A standby's records wait without being late."""
+    def describe(self, key: TopicIdPartition, limit: int, start: Entry = (0, 0)) -> DescribedSchedule:
+        """Lists the records from `start` on. Raises ApiError. A standby's records wait without being late."""
         replica = self._leading(key)
         partition, schedule, delivery = replica.replay.partition, replica.replay.schedule, replica.delivery
         assert partition.leader is not None
-        if not replica.replay.has_reached(min(partition.leader.epoch_start_offset, partition.high_watermark)):
+        # A record that the request names must not count as gone only because the replay has not reached it.
+        needed = max(partition.leader.epoch_start_offset, start[1] + 1 if any(start) else 0)
+        if not replica.replay.has_reached(min(needed, partition.high_watermark)):
             raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, f"{partition} is still reading its log")
         taken, refused = schedule.taken_entries, {} if delivery is None else delivery.refused
-        first = sorted(chain(taken[: limit + 1], islice(schedule.waiting, limit + 1)))
-        late_ms = self._parts.clocks.estimate().latest_ms - first[0][0] if first and delivery is not None else 0
+        first = min(chain(taken[:1], islice(schedule.waiting, 1)), default=None)
+        late_ms = self._parts.clocks.estimate().latest_ms - first[0] if first and delivery is not None else 0
+        listed = merge(taken[bisect_left(taken, start) :], schedule.waiting.from_entry(*start))
         return DescribedSchedule(
             topic_id=key.topic_id,
             partition=key.partition,
@@ -101,7 +107,7 @@ class Schedules:
                     WaitingRecord(
                         offset=Offset(offset), due_ms=TimestampMs(due_ms), refusal=refused.get((due_ms, offset))
                     )
-                    for due_ms, offset in first[:limit]
+                    for due_ms, offset in islice(listed, limit)
                 ]
             ),
         )

@@ -16,7 +16,8 @@ def routes(services: Services) -> Routes:
         rows: list[api.DescribedSchedule] = []
         for row in sliced(request.partitions):
             try:
-                rows.append(services.schedules.describe(TopicIdPartition(row.topic_id, row.partition), limit))
+                key, start = TopicIdPartition(row.topic_id, row.partition), (row.from_due_ms, row.from_offset)
+                rows.append(services.schedules.describe(key, limit, start))
             except ApiError as error:
                 rows.append(request.refused_row(row, error.code, error.message or None))
         return api.DescribeSchedulesResponse(partitions=tuple(rows), now_ms=services.clock.now_ms())

@@ -12,6 +12,7 @@ from raftkafka.coordinators.rules.transactions.decide import next_producer
 from raftkafka.coordinators.rules.transactions.transaction import TopicPartitionTuple
 from raftkafka.coordinators.transactions.changes import Decided, converted
 from raftkafka.coordinators.transactions.coordinator import TransactionCoordinator
+from raftkafka.handlers.apis.marker_guard import MarkerGuard
 from raftkafka.handlers.requests.services import Routes, Services
 from raftkafka.model.api import transactions as api
 from raftkafka.model.context import RequestContext
@@ -25,7 +26,15 @@ _NONE = ErrorCode.NONE
 
 
 class TransactionsHandler:
-    def __init__(self, *, transactions: TransactionCoordinator, groups: GroupCoordinator, store: MetadataStore) -> None:
+    def __init__(
+        self,
+        *,
+        transactions: TransactionCoordinator,
+        groups: GroupCoordinator,
+        store: MetadataStore,
+        guard: MarkerGuard,
+    ) -> None:
+        self._guard = guard
         self._transactions = transactions
         self._groups = groups
         self._store = store
@@ -100,6 +109,8 @@ class TransactionsHandler:
         return converted(shard.end(request), partial(_ended, request, context.kafka_version < 0))
 
     async def write_markers(self, context: RequestContext, request: api.WriteTxnMarkers) -> api.WriteTxnMarkersResponse:
+        if refusal := await self._guard.why_not(context, request):
+            return await in_slices(request.refusal, refusal)
         response = await self._transactions.writer.write(request)
         if context.kafka_version < 0:
             return response
@@ -133,7 +144,9 @@ def _ended(request: api.EndTxn, is_native: bool, decided: Decided) -> api.EndTxn
 
 
 def routes(services: Services) -> Routes:
-    handler = TransactionsHandler(transactions=services.transactions, groups=services.groups, store=services.store)
+    handler = TransactionsHandler(
+        transactions=services.transactions, groups=services.groups, store=services.store, guard=MarkerGuard(services)
+    )
     return {
         api.AddPartitionsToTxn: handler.add_partitions,
         api.AddOffsetsToTxn: handler.add_offsets,

@@ -54,14 +54,26 @@ def check_add_offsets(access: Access, request: api.AddOffsetsToTxn, proceed: Pro
 
 
 def check_list(access: Access, request: api.ListTransactions, proceed: Proceed) -> Outcome:
-    """Ids that the client may not describe are left out."""
+    """Ids that the client may not describe are left out.
+
+    A reader can find a producer in a partition. If its question for that producer had no answer, it would take a live
+    transaction for a hanging one. So it learns that a coordinator knows the producer, and nothing else.
+    """
+    tells_of_hidden = (
+        access.context.kafka_version < 0
+        and bool(request.producer_id_filters)
+        and not request.state_filters
+        and request.duration_filter_ms < 0
+        and access.authorizer.allows_on_any(access.context, AclOperation.READ, AclResourceType.TOPIC)
+    )
 
     def visible(response: api.ListTransactionsResponse) -> api.ListTransactionsResponse:
-        seen = [
-            each
-            for each in sliced_rows(response.transactions)
-            if access.may(AclOperation.DESCRIBE, AclResourceType.TRANSACTIONAL_ID, each.transactional_id)
-        ]
+        seen = []
+        for each in sliced_rows(response.transactions):
+            if access.may(AclOperation.DESCRIBE, AclResourceType.TRANSACTIONAL_ID, each.transactional_id):
+                seen.append(each)
+            elif tells_of_hidden:
+                seen.append(replace(each, transactional_id="", transaction_state=""))
         return replace(response, transactions=tuple(seen))
 
     return after(proceed(request), visible)

@@ -14,16 +14,18 @@ from raftkafka.metadata.commands import Command, CreateTopic, DeleteTopic
 from raftkafka.metadata.decide.schedules import schedules_by_target
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.ids import TopicId
-from raftkafka.model.schedules import goes_with_target
 from raftkafka.model.slices import sliced
 
 
 def deletion_of(image: Image, topics: Collection[Topic]) -> tuple[Command, ...]:
-    """Delete these topics and their schedules. A schedule with a name of its own comes back empty. May pause."""
+    """Delete these topics, and replace their other schedules with empty ones. May pause.
+
+    A schedule must come back: its writers may be unable to create it, or would create an ordinary topic of its name.
+    """
     by_target = schedules_by_target(image) if topics else {}
     named = {each.topic_id for each in sliced(topics)}
     schedules = {each.topic_id: each for topic in sliced(topics) for each in by_target.get(topic.name, ())}
-    kept = [each for each in schedules.values() if each.topic_id not in named and not goes_with_target(each.name)]
+    kept = [each for each in schedules.values() if each.topic_id not in named]
     gone = [*schedules, *[each.topic_id for each in sliced(topics) if each.topic_id not in schedules]]
     return *[DeleteTopic(topic_id=each) for each in sliced(gone)], *map(_emptied, sliced(kept))
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.facts import BY_PARTITION, Effect, Facts, SentBy, ServedBy
-from raftkafka.model.encoding.fields import BrokerId, Size
+from raftkafka.model.encoding.fields import LAST_UNLESS_DEFAULT, BrokerId, Size
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_OFFSET, NO_TIMESTAMP, Offset, PartitionIndex, TimestampMs, TopicId
@@ -19,8 +19,12 @@ LISTED_TOTAL_MAX: Final = 100_000
 
 @frozen
 class SchedulePartition:
+    """Its records are listed by due time and offset, beginning at `from_due_ms` and `from_offset`."""
+
     topic_id: TopicId
     partition: PartitionIndex
+    from_due_ms: Annotated[Size, LAST_UNLESS_DEFAULT] = 0
+    from_offset: Annotated[Size, LAST_UNLESS_DEFAULT] = 0
 
 
 @frozen
@@ -53,7 +57,7 @@ class WaitingRecord:
 
 @frozen
 class DescribedSchedule:
-    """`waiting` counts the records that are neither delivered nor cancelled, and `next` has the earliest of them.
+    """`waiting` counts the records that are neither delivered nor cancelled, and `next` has the first that were asked for.
 
     The oldest due record is `late_ms` late, and `obstacle` says what delays it. A leader that is still reading its log
     answers with COORDINATOR_LOAD_IN_PROGRESS, and a topic that is no schedule with INVALID_TOPIC_EXCEPTION.

@@ -182,6 +182,8 @@ class ListTransactions(Request["ListTransactionsResponse"]):
 class ListedTransaction:
     """One transaction in a listing. `transaction_state` uses Kafka's names: Empty, Ongoing, PrepareCommit,
     PrepareAbort, CompleteCommit, CompleteAbort.
+
+    In the native protocol, a producer of the filter whose id the caller may not describe has an empty id and state.
     """
 
     transactional_id: str

@@ -220,7 +220,7 @@ async def _abort(admin: Admin, arguments: argparse.Namespace) -> str:
 
 async def _find_hanging(admin: Admin, arguments: argparse.Namespace) -> str:
     from raftkafka.client.admin.leaderless import check_none
-    from raftkafka.client.admin.open_transactions import open_transactions, partitions_to_search
+    from raftkafka.client.admin.open_transactions import check_visible, open_transactions, partitions_to_search
     from raftkafka.client.types import WallClock
 
     broker_id, now_ms = arguments.broker_id, WallClock().now_ms()
@@ -232,6 +232,7 @@ async def _find_hanging(admin: Admin, arguments: argparse.Namespace) -> str:
         check_none(leaderless)
     before_ms = now_ms - arguments.max_transaction_timeout * _MINUTE_MS
     found = await open_transactions(admin, partitions, broker_id=broker_id, written_before_ms=before_ms)
+    check_visible(found)
     return tabbed(
         _HANGING,
         [

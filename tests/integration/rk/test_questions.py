@@ -177,7 +177,7 @@ async def test_the_question_names_waiting_records(shell):
     async with Producer(shell.servers) as producer:
         await asyncio.gather(*[producer.send("t", b"later", partition=0, delay=3_600) for _ in range(2)])
     declined = partial(asyncio.to_thread, shell.declined)
-    assert "its schedule __schedule.t stays, and its 2 waiting records cannot be" in await declined("topic delete t")
+    assert "__schedule.t is emptied, and its 2 waiting records will never be" in await declined("topic delete t")
     assert "and will still deliver 2 waiting records" in await declined("topic purge t")
     for action in ("delete", "purge"):
         assert "; 2 waiting records will never be delivered" in await declined(f"topic {action} __schedule.t")

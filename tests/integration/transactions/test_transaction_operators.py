@@ -7,6 +7,7 @@ import json
 import urllib.request
 from functools import partial
 from typing import TYPE_CHECKING
+from unittest.mock import ANY
 
 import pytest
 
@@ -96,7 +97,9 @@ async def test_rk_finds_a_hanging_transaction_and_aborts_it(single: Cluster) -> 
     transaction = partial(rk, "transaction", servers=single.bootstrap)
 
     def story() -> None:
-        assert json.loads(transaction("find-hanging", "--json").stdout) == {"hanging": []}, "it may still be ended"
+        young = transaction("find-hanging", "--json")
+        assert json.loads(young.stdout) == {"hanging": []}
+        assert "not listed: 1 with a younger record" in young.stderr
         (found,) = json.loads(transaction("find-hanging", "--open-for", "PT0S", "--json").stdout)["hanging"]
         assert (found["topic"], found["partition"], found["start_offset"]) == ("orders", 0, 0)
         assert found["producer_id"] == hanging.producer_id
@@ -181,7 +184,7 @@ async def test_metrics_count_transactions_and_find_a_hanging_one(new_cluster: Cl
 
 async def test_the_http_api_shows_and_ends_transactions(single: Cluster) -> None:
     browser = await asyncio.to_thread(Browser, single, 1)
-    assert await browser.get("/transactions") == {"total": 0, "transactions": [], "complete": True}
+    assert await browser.get("/transactions") == {"total": 0, "transactions": [], "complete": True, "now_ms": ANY}
     assert (await browser.ask("POST", "/transactions/nobody/abort", {}))[0] == 404
     assert (await browser.get("/topics?internal=true"))["total"] == 0, "to ask makes no topic of transactions"
     await single.create_topic("orders")
@@ -195,9 +198,11 @@ async def test_the_http_api_shows_and_ends_transactions(single: Cluster) -> None
     (found,) = (await browser.get("/transactions"))["transactions"]
     assert (found["state"], found["started_ms"], found["partitions"]) == ("Empty", None, None)
     await leave_hanging(single, "orders")
-    assert await browser.get("/transactions/hanging") == {"hanging": []}, "it may still be ended"
+    young = await browser.get("/transactions/hanging")
+    assert (young["hanging"], len(young["recent"]), young["complete"]) == ([], 1, True)
     (hanging,) = (await browser.get(f"/transactions/hanging?written_before_ms={1 << 60}"))["hanging"]
     path = f"/topics/orders/partitions/0/transactions/{hanging['start_offset']}/abort"
-    await browser.change("POST", path, {})
+    assert (await browser.ask("POST", path, {"producer_id": hanging["producer_id"] + 1}))[0] == 409
+    await browser.change("POST", path, {"producer_id": hanging["producer_id"]})
     assert (await browser.ask("POST", path, {}))[0] == 409
     del producer

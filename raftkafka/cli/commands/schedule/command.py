@@ -18,7 +18,8 @@ from raftkafka.operations.terminal.output import as_json, line, no_partition, sa
 if TYPE_CHECKING:
     from raftkafka.cli.commands.schedule.report import Preview
     from raftkafka.client.admin.admin import Admin
-    from raftkafka.client.admin.schedule_reports import NextRecord, ScheduleReport
+    from raftkafka.client.admin.schedule_reports import ScheduleReport
+    from raftkafka.client.admin.waiting_records import NextRecord
 
 _OFFSET_MAX: Final = (1 << 63) - 1
 

@@ -7,7 +7,8 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.client.admin.leaderless import named
 from raftkafka.client.admin.partition_history import at
-from raftkafka.client.admin.schedule_reports import NextRecord, ScheduleReport
+from raftkafka.client.admin.schedule_reports import ScheduleReport
+from raftkafka.client.admin.waiting_records import NextRecord
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.risks import age_text
 from raftkafka.record.iterate import Record

@@ -51,7 +51,7 @@ async def of_topics(admin: Admin, names: Sequence[str]) -> list[str]:
             if each.topic == name:
                 text += f"; {_waiting(each)} will never be delivered"
             elif each.target == name and each.topic not in names:
-                text += f"; its schedule {each.topic} stays, and its {_waiting(each)} cannot be delivered"
+                text += f"; its schedule {each.topic} is emptied, and its {_waiting(each)} will never be delivered"
         losses.append(text)
     return losses
 

@@ -200,7 +200,7 @@ def find_hanging(topics: Sequence[str], open_for: str, bootstrap_server: str, ti
     """
     from raftkafka.cli.commands.transaction import report
     from raftkafka.client.admin.leaderless import check_none
-    from raftkafka.client.admin.open_transactions import open_transactions, partitions_to_search
+    from raftkafka.client.admin.open_transactions import check_visible, partitions_to_search, search_hanging
     from raftkafka.client.types import WallClock
     from raftkafka.operations.text_formats.reset_scope import duration_ms
 
@@ -208,14 +208,16 @@ def find_hanging(topics: Sequence[str], open_for: str, bootstrap_server: str, ti
 
     async def show(admin: Admin) -> None:
         partitions, leaderless = await partitions_to_search(admin, topics)
-        found = await open_transactions(admin, partitions, written_before_ms=before_ms)
-        found = [each for each in found if each.is_hanging]
+        found, recent, hidden = await search_hanging(admin, partitions, written_before_ms=before_ms)
         if json:
             as_json({"hanging": [report.hanging_document(each) for each in found]})
         else:
             table(report.HANGING_HEAD, [report.hanging_row(each) for each in found])
             if found:
                 say(f"to end one: {found[0].ending_command}")
+        if recent:
+            say(f"not listed: {len(recent)} with a younger record, which no coordinator knows; see --open-for 0s")
         check_none(leaderless)
+        check_visible(hidden)
 
     with_admin(bootstrap_server, timeout_ms, show)

@@ -64,6 +64,16 @@ class Waiting:
         for chunk in self._chunks:
             yield from zip(map(chunk.base_ms.__add__, chunk.times), chunk.offsets, strict=True)
 
+    def from_entry(self, due_ms: int, offset: int) -> Iterator[Entry]:
+        """The entries that are not before this one. The set must not change during the iteration."""
+        first = max(0, bisect_right(self._bounds, _key(due_ms, offset)) - 1)
+        for index in range(first, len(self._chunks)):
+            chunk = self._chunks[index]
+            if chunk.base_ms >= due_ms & ~_LOW:
+                start = chunk.place_of(due_ms, offset) if index == first and chunk.base_ms <= due_ms else 0
+                for at in range(start, len(chunk.times)):
+                    yield chunk.base_ms + chunk.times[at], chunk.offsets[at]
+
     def __contains__(self, entry: Entry) -> bool:
         return self._find(*entry) is not None
 

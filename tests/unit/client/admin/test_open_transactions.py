@@ -72,6 +72,15 @@ async def test_only_what_no_coordinator_will_end_is_hanging():
     ]
 
 
+async def test_a_transaction_of_a_hidden_id_is_not_judged():
+    admin = FakeAdmin({T0: (producer(1, 5),)}, transactions=[("", 1, None)])
+    found = await holding_back(admin, T0)
+    assert found is not None
+    assert (found.is_hanging, holder_document(found)["hanging"]) == (False, None)
+    (text,) = why_held(found)
+    assert text.endswith("Its details need DESCRIBE on its transactional id.")
+
+
 async def test_a_transaction_that_ends_meanwhile_is_no_finding():
     admin = FakeAdmin({T0: (producer(1, 5),)}, {T0: (producer(1, -1),)})
     assert await open_transactions(admin, [T0]) == []

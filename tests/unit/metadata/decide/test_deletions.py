@@ -30,11 +30,12 @@ def delete(cluster, *names):
     return decision.commands
 
 
-def test_the_default_schedule_goes_and_another_one_comes_back_empty(cluster, before):
+@pytest.mark.parametrize("name", ["__schedule.t", "later"])
+def test_each_schedule_of_the_topic_comes_back_empty(cluster, before, name):
     commands = delete(cluster, "t")
     assert commands.index(DeleteTopic(topic_id=before.topic_ids["t"])) == 2, "a part of the commands leaves no record"
-    assert set(cluster.image.topic_ids) == {"later", "u", "__schedule.u", "early"}
-    old, new = before.topic_by_name("later"), cluster.image.topic_by_name("later")
+    assert set(cluster.image.topic_ids) == TARGETS.keys() - {"t"}
+    old, new = before.topic_by_name(name), cluster.image.topic_by_name(name)
     assert new.topic_id != old.topic_id
     assert (new.configs, [each.replicas for each in new.partitions]) == (old.configs, [(1, 2), (2, 1)])
     assert all(cluster.image.topic_ids[each] == before.topic_ids[each] for each in ("u", "__schedule.u", "early"))

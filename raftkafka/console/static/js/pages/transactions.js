@@ -1,75 +1,103 @@
 // Open transactions with their age, partitions and abort buttons. The search for hanging ones runs on request.
 
-import { button, card, check, head, incomplete, pill, searchField, topicLink } from "../components/parts.js";
-import { duration, number, time } from "../format.js";
+import { button, card, check, head, pill, topicLink } from "../components/parts.js";
+import { duration, number, time, zone } from "../format.js";
 import { get, post, segment } from "../api.js";
 import { h, put } from "../dom.js";
+import { problem, say } from "../components/notice.js";
 import { Table } from "../components/table.js";
 import { confirmByName } from "../components/dialog.js";
-import { keepFresh } from "../fresh.js";
-import { problem, say } from "../components/notice.js";
+import { pagedList } from "../components/list.js";
+import { rememberAlso } from "../router.js";
 import { t } from "../i18n/texts.js";
 
 const KINDS = { Ongoing: "warn", PrepareCommit: "warn", PrepareAbort: "warn", CompleteCommit: "good" };
+const NAMED_MAX = 10;
 const nameOf = ({ topic, partition }) => `${topic}-${partition}`;
+const names = (places) => places.slice(0, NAMED_MAX).map(nameOf).join(", ") + (places.length > NAMED_MAX ? ` ${t("transactions.others", { count: number(places.length - NAMED_MAX) })}` : "");
 
-export async function open({ root, signal, title }) {
+export async function open({ root, query, signal, title }) {
   title(t("nav.transactions"));
-  const asked = { search: "", open: true };
-  const table = new Table({ label: t("nav.transactions"), key: (row) => row.id, columns: columns(() => line.refresh()), sorted: { name: "open", down: true }, empty: t("transactions.none") });
-  const note = h("span");
-  const line = await keepFresh(signal, async () => {
-    const found = await get("/transactions", asked, signal);
-    table.setRows(found.transactions);
-    put(note, t("transactions.count", { count: found.total }), incomplete(found.complete));
+  const onlyOpen = check(t("transactions.open"), { checked: query.open !== "false", onchange: () => {
+    rememberAlso({ open: onlyOpen.input.checked ? null : "false" });
+    list.restart();
+  } });
+  let ahead_ms = 0; // the browser's clock may differ from the node's
+  const age = (started_ms) => duration(Date.now() + ahead_ms - started_ms);
+  const list = await pagedList(signal, {
+    title: t("nav.transactions"), rows: "transactions", search: t("transactions.search"), actions: [onlyOpen],
+    table: { key: (row) => row.id, columns: columns(age, () => list.refresh()), sorted: { name: "open", down: true }, empty: t("transactions.none") },
+    load: async (asked) => {
+      const found = await get("/transactions", { ...asked, open: onlyOpen.input.checked }, signal);
+      ahead_ms = found.now_ms - Date.now();
+      return found;
+    },
   });
-  put(root, head(t("nav.transactions")), line,
-    card(t("nav.transactions"), table.element, { inside: false, note, actions: [
-      check(t("transactions.open"), { checked: true, onchange: (event) => {
-        asked.open = event.target.checked;
-        line.refresh();
-      } }),
-      searchField(t("transactions.search"), (text) => {
-        asked.search = text.trim();
-        line.refresh();
-      }),
-    ] }),
-    hanging());
+  // An unchanged row is not drawn again, so its age needs a timer.
+  const tick = setInterval(() => {
+    if (signal.aborted) clearInterval(tick);
+    for (const each of list.element.querySelectorAll("[data-started]")) each.textContent = age(Number(each.dataset.started));
+  }, 1_000);
+  put(root, head(t("nav.transactions")), list.element, hanging(query.hanging === "true", signal));
 }
 
-/** The search scans every partition, which is too expensive for automatic refresh. */
-function hanging() {
-  const result = h("div.inside.muted", {}, t("hanging.text"));
+function columns(age, again) {
+  return [
+    { name: "id", title: t("transactions.id"), width: "minmax(120px, 2fr)", show: (row) => row.id, sort: true },
+    { name: "state", title: t("state"), width: "minmax(90px, 140px)", show: (row) => pill(row.state, KINDS[row.state] ?? ""), sort: true },
+    { name: "open", title: t("transactions.age"), right: true, width: "minmax(96px, 110px)", show: (row) => (row.started_ms === null ? "–" : h("span", { "data-started": row.started_ms }, age(row.started_ms))), sort: true },
+    { name: "ends", title: t("transactions.ends", { zone: zone() }), width: "minmax(120px, 200px)", show: (row) => (row.started_ms === null ? "–" : time(row.started_ms + row.timeout_ms)), sort: true },
+    { name: "partitions", title: t("partitions"), width: "minmax(120px, 2fr)", show: (row) => names(row.partitions ?? []) || "–" },
+    { name: "coordinator", title: t("coordinator"), right: true, width: "96px", show: (row) => String(row.coordinator), sort: true },
+    { name: "abort", title: "", width: "90px", show: (row) => (row.state === "Ongoing" && row.started_ms !== null ? button(t("transactions.abort"), () => abortOpen(row, again), { kind: "small" }) : "") },
+  ];
+}
+
+function abortOpen({ id, producer_id, producer_epoch, started_ms, partitions }, again) {
+  const which = t("transactions.abort.which", { time: time(started_ms), zone: zone(), partitions: names(partitions) || "–" });
+  confirm(id, { text: t("transactions.abort.text"), which, path: `/transactions/${segment(id)}/abort`, shown: { producer_id, producer_epoch, started_ms }, again });
+}
+
+/** The search scans every partition, which is too expensive for automatic refresh. So the result tells its time. */
+function hanging(isWanted, signal) {
+  const table = new Table({ label: t("hanging.title"), key: (row) => `${nameOf(row)}-${row.start_offset}`, columns: hangingColumns(run), sorted: { name: "partition", down: false }, short: true });
+  const result = h("div", {}, h("div.inside.muted", {}, t("hanging.text")));
+  const failure = h("div");
+  const note = h("span");
   const search = button(t("hanging.search"), run, { kind: "small" });
+  let latest = 0;
 
   async function run() {
+    if (signal.aborted) return;
+    const own = ++latest;
     search.disabled = true;
+    rememberAlso({ hanging: "true" });
     try {
-      const found = await get("/transactions/hanging");
-      const table = new Table({ label: t("hanging.title"), key: nameOf, columns: hangingColumns(run), sorted: { name: "partition", down: false }, empty: t("hanging.none"), short: true });
-      table.setRows(found.hanging);
-      result.className = "";
-      put(result, table.element);
+      const found = await get("/transactions/hanging", {}, signal);
+      if (own !== latest) return;
+      const gaps = gapsOf(found);
+      put(table.nothing, t(found.complete ? "hanging.none" : "hanging.unknown"));
+      table.setRows([...found.hanging, ...found.recent].sort((one, other) => one.start_offset - other.start_offset));
+      put(result, gaps.length ? h("div.inside.stack", {}, gaps.map((each) => h("p.warn", { role: "status" }, each))) : null, table.element);
+      put(note, t("hanging.searched", { time: time(Date.now()).slice(0, -4) }));
+      put(failure);
     } catch (error) {
-      put(result, problem(error));
+      if (own === latest && !signal.aborted) put(failure, h("div.inside", {}, problem(error)));
+    } finally {
+      if (own === latest) search.disabled = false;
     }
-    search.disabled = false;
   }
 
-  return card(t("hanging.title"), result, { inside: false, actions: [search] });
+  if (isWanted) run();
+  return card(t("hanging.title"), [failure, result], { inside: false, note, actions: [search] });
 }
 
-function columns(again) {
-  const age = (row) => (row.started_ms === null ? -1 : Date.now() - row.started_ms);
+function gapsOf({ leaderless, hidden, all_topics }) {
   return [
-    { name: "id", title: t("transactions.id"), width: "minmax(120px, 2fr)", show: (row) => row.id, sort: (row) => row.id },
-    { name: "state", title: t("state"), width: "minmax(90px, 140px)", show: (row) => pill(row.state, KINDS[row.state] ?? ""), sort: (row) => row.state },
-    { name: "open", title: t("transactions.age"), right: true, width: "minmax(70px, 110px)", show: (row) => (row.started_ms === null ? "–" : duration(age(row))), sort: age },
-    { name: "ends", title: t("transactions.ends"), width: "minmax(120px, 200px)", show: (row) => (row.started_ms === null ? "–" : time(row.started_ms + row.timeout_ms)), sort: (row) => (row.started_ms ?? 0) + (row.timeout_ms ?? 0) },
-    { name: "partitions", title: t("partitions"), width: "minmax(120px, 2fr)", show: (row) => (row.partitions ?? []).map(nameOf).join(", ") || "–" },
-    { name: "coordinator", title: t("coordinator"), right: true, width: "96px", show: (row) => String(row.coordinator), sort: (row) => row.coordinator },
-    { name: "abort", title: "", width: "90px", show: (row) => (row.state === "Ongoing" ? button(t("transactions.abort"), () => confirm(row.id, t("transactions.abort.text"), `/transactions/${segment(row.id)}/abort`, again), { kind: "small" }) : "") },
-  ];
+    leaderless.length ? t("hanging.leaderless", { partitions: names(leaderless) }) : null,
+    hidden ? t("hanging.hidden", { count: hidden }) : null,
+    all_topics ? null : t("hanging.topics"),
+  ].filter(Boolean);
 }
 
 function hangingColumns(again) {
@@ -77,15 +105,23 @@ function hangingColumns(again) {
     { name: "partition", title: t("partition"), width: "minmax(120px, 2fr)", show: (row) => [topicLink(row.topic), ` ${row.partition}`], sort: nameOf },
     { name: "offset", title: t("offset"), right: true, width: "minmax(80px, 140px)", show: (row) => number(row.start_offset), sort: (row) => row.start_offset },
     { name: "producer", title: t("transactions.producer"), right: true, width: "minmax(80px, 140px)", show: (row) => String(row.producer_id), sort: (row) => row.producer_id },
-    { name: "written", title: t("hanging.written"), width: "minmax(120px, 220px)", show: (row) => time(row.last_write_ms), sort: (row) => row.last_write_ms },
-    { name: "abort", title: "", width: "90px", show: (row) => button(t("transactions.abort"), () => confirm(nameOf(row), t("hanging.abort.text"), `/topics/${segment(row.topic)}/partitions/${row.partition}/transactions/${row.start_offset}/abort`, again), { kind: "small" }) },
+    { name: "written", title: t("hanging.written", { zone: zone() }), width: "minmax(120px, 220px)", show: (row) => time(row.last_write_ms), sort: (row) => row.last_write_ms },
+    { name: "abort", title: "", width: "90px", show: (row) => button(t("transactions.abort"), () => abortHanging(row, again), { kind: "small" }) },
   ];
 }
 
-function confirm(name, text, path, again) {
-  confirmByName({ title: t("transactions.abort.title"), text, name, label: t("type_name"), action: t("transactions.abort"), run: async () => {
-    await post(path);
+function abortHanging(row, again) {
+  const { topic, partition, start_offset, producer_id, outcome } = row;
+  const which = t("hanging.abort.which", { offset: number(start_offset), producer: String(producer_id) }) + (outcome === "commit" ? ` ${t("hanging.committed")}` : "");
+  confirm(nameOf(row), { text: t("hanging.abort.text"), which, path: `/topics/${segment(topic)}/partitions/${partition}/transactions/${start_offset}/abort`, shown: { producer_id }, again });
+}
+
+/** `shown` identifies the transaction, so that the node refuses if another one has taken its place. */
+function confirm(name, { text, which, path, shown, again }) {
+  let isSent = false;
+  confirmByName({ title: t("transactions.abort.title"), text, more: h("p", {}, which), name, label: t("type_name"), action: t("transactions.abort"), onClose: () => isSent && again(), run: async () => {
+    isSent = true;
+    await post(path, shown);
     say(t("transactions.aborted", { name }));
-    again();
   } });
 }

@@ -31,3 +31,14 @@ def test_it_agrees_with_a_set(monkeypatch, spread_ms):
     ordered = sorted(model)
     assert list(waiting) == ordered
     assert all(each in waiting and (each[0] + (1 << 32), each[1]) not in waiting for each in model)
+
+
+def test_a_listing_begins_at_any_entry():
+    waiting, halves = Waiting(), [(400 + each) << 32 for each in (0, 1, 3)]
+    entries = sorted((random.choice(halves) + random.randrange(50), offset) for offset in range(4_000))
+    for each in entries:
+        waiting.add(*each)
+    edges = [(0, 0), (halves[0] + 99, 0), (402 << 32, 7), (halves[1], 0), (500 << 32, 0)]
+    for due_ms, offset in [*edges, *random.sample(entries, 5)]:
+        for start in ((due_ms, offset), (due_ms, offset + 1)):
+            assert list(waiting.from_entry(*start)) == [each for each in entries if each >= start]
