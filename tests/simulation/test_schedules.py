@@ -36,6 +36,8 @@ NEVER = {"appends": [], "copies": []}
         ({"fate": Fate.MALFORMED, "offset": None, **NEVER}, set()),
         ({"due_ms": 101}, {"D7"}),
         ({"appends": [Append(TARGET_ID, 100, is_from_closed_schedule=True)]}, {"D8"}),
+        ({"is_dropped": True}, {"D9"}),
+        ({"is_dropped": True, **NEVER}, set()),
     ],
 )
 def test_a_history_is_judged(changes: dict, found: set[str]) -> None:

@@ -18,7 +18,7 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.contents import Binary, Text, content
 from raftkafka.console.api.errors import HttpError, bad_request
 from raftkafka.console.api.listing import After, Limit, Next
-from raftkafka.console.api.routes import Call, NoQuery, Routes
+from raftkafka.console.api.routes import Call, NoQuery, Nothing, Routes
 from raftkafka.console.api.schema import Range, Says, Size
 from raftkafka.console.context import Context, or_none
 from raftkafka.console.examining import decoded
@@ -86,7 +86,9 @@ class ScheduledRecords:
 
 
 @frozen
-class ShownRecord:
+class ShownRecord(Nothing):
+    """Identifies a record together with its place."""
+
     topic_id: Annotated[
         str | None, Size(0, 100), Says("as it was listed; 409 if the schedule was created again since")
     ] = None

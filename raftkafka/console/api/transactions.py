@@ -15,7 +15,7 @@ from raftkafka.client.admin.transaction_ending import Expected, abort, abort_han
 from raftkafka.client.admin.transaction_types import TransactionDescription, TransactionListing
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.listing import Limit, ListQuery, Total
-from raftkafka.console.api.routes import Call, NoQuery, Routes
+from raftkafka.console.api.routes import Call, NoQuery, Nothing, Routes
 from raftkafka.console.api.schema import Natural, Range, Says
 from raftkafka.console.context import Context
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -95,7 +95,7 @@ class HangingTransactions:
 
 
 @frozen
-class ShownTransaction:
+class ShownTransaction(Nothing):
     """Fields of the transaction as it was listed. 409 if the open one differs in one of them."""
 
     producer_id: Natural | None = None
@@ -104,7 +104,9 @@ class ShownTransaction:
 
 
 @frozen
-class ShownHanging:
+class ShownHanging(Nothing):
+    """Identifies a transaction together with its first offset."""
+
     producer_id: Annotated[int | None, Range(), Says("as it was listed; 409 if the transaction has another")] = None
 
 

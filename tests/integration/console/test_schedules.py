@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime, timedelta
+
 from tests.integration.console.screens import SCREENSHOTS
 from tests.support.clusters import Cluster
 from tests.support.console.browser import Visitor
@@ -29,6 +31,8 @@ async def test_the_next_records_are_shown_and_a_confirmation_cancels_one(browser
         assert "call back" in await visitor.row(CARD, f"{SCHEDULE}-0-1").inner_text()
         await visitor.screenshot("target")
         await visitor.row(CARD, f"{SCHEDULE}-0-1").get_by_role("button").click()
+        await visitor.page.get_by_role("dialog").get_by_text("call back").wait_for()
+        await visitor.screenshot("cancel")
         await visitor.dialog_button("Do not deliver").click()
         await visitor.says(f"Offset 1 of {SCHEDULE}-0 is cancelled.")
         assert [each.offset for each in (await described(cluster)).next] == [0]
@@ -38,6 +42,21 @@ async def test_the_next_records_are_shown_and_a_confirmation_cancels_one(browser
         await visitor.open(f"/topics/__schedule.{REMINDERS}")
         await visitor.card(CARD).get_by_text(f"the target topic {REMINDERS} does not exist").wait_for()
         await visitor.screenshot("late")
+
+        await schedule(cluster, *[(b"offer %d." % at, 2 * DAY_S + at * HOUR_S) for at in range(150)])
+        await until_waiting(cluster, 151)
+        await visitor.open(f"/topics/{TARGET}")
+        await visitor.card(CARD).get_by_role("button", name="Next").click()
+        await visitor.card(CARD).get_by_text("offer 99.").wait_for()
+        await visitor.card(CARD).get_by_role("searchbox").fill("OFFER 14")
+        await visitor.card(CARD).get_by_text("offer 14.").wait_for()
+        await visitor.fill("Due from", (datetime.now(UTC) + timedelta(days=2, hours=148.5)).isoformat())
+        await visitor.page.keyboard.press("Enter")
+        await visitor.card(CARD).get_by_text("offer 14.").wait_for(state="detached")
+        await visitor.page.reload()
+        await visitor.card(CARD).get_by_text("offer 149.").wait_for()
+        assert await visitor.card(CARD).get_by_text("Cancel delivery").count() == 1
+        await visitor.screenshot("search")
         visitor.assert_no_complaints()
     finally:
         await visitor.leave()

@@ -10,7 +10,6 @@ import pytest
 
 from raftkafka.client import AbortTransactionSpec, Admin, ApiError, ErrorCode, Producer, TopicPartition
 from raftkafka.model.api.elections import ElectionType
-from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
@@ -125,7 +124,7 @@ async def test_a_restore_from_a_backup_leaves_none_hanging(new_cluster, tmp_path
     cluster = await started(new_cluster, 1, {})
     async with Admin(cluster.bootstrap) as admin:
         await restore(admin, source_in(tmp_path / "store"))
-        assert (await admin.list_offsets({ORDERS: LATEST}))[ORDERS].offset == 2, "the record and its marker"
+        assert (await admin.record_at(ORDERS, 0)).value == b"one"
         assert await open_offsets(admin) == []
     found = await (await asyncio.to_thread(Browser, cluster, 1)).get(HANGING)
     assert (found["hanging"], found["recent"], found["complete"]) == ([], [], True)
@@ -140,12 +139,14 @@ async def test_a_transaction_of_a_hidden_id_is_neither_judged_nor_aborted(new_cl
     await cluster.create_topic("orders", partitions=3)
     await cluster.has_leaders("orders")
     producer = await open_transaction(cluster, "shop", "orders", 0, 1, 2, timeout_ms=LONG_MS, written_ms_ago=HOUR_MS)
-    browser = await asyncio.to_thread(Browser, cluster, 1)
     for node_id in cluster.node_ids:
         async with Admin(cluster.place(node_id).address) as admin:
+            await admin.set_password("ops", "a password")
             # Another user's ACL closes the id to all who have none. Each node answers once it has the ACL.
             await admin.create_acls([acl("User:bob", "WRITE", "TRANSACTIONAL_ID", "shop")])
             await eventually(admin.describe_acls, "the node has the ACL")
+    browser = await asyncio.to_thread(Browser, cluster, 1)
+    await asyncio.to_thread(browser.log_in, user="ops", password="a password")
 
     found = await browser.get(HANGING)
     assert (found["hanging"], found["recent"], found["hidden"], found["complete"]) == ([], [], 3, False)

@@ -54,6 +54,8 @@ def _copies(sent: Sent, history: ScheduleHistory) -> Iterator[tuple[str, str]]:
         yield "D2", f"arrives {len(sent.copies)} times"
     if any(each != sent.value for each in sent.copies):
         yield "D2", "arrives with another value"
+    if sent.is_dropped and any(each.topic_id not in history.deleted_targets for each in sent.appends):
+        yield "D9", "arrives in a later topic of its target's name"
     went_with_target = any(each.topic_id in history.deleted_targets for each in sent.appends)
     if history.is_complete and sent.must_arrive and not sent.copies and not went_with_target:
         yield "D2", "never arrives"

@@ -69,6 +69,8 @@ class Writer:
         site, index = self.site, records[0].partition
         topic = site.topic(SCHEDULE)
         assert topic is not None
+        for each in records:
+            each.schedule_id, each.is_dropped = topic.topic_id, topic.topic_id in site.history.emptied_schedules
         row = ProducePartition(topic_id=topic.topic_id, partition=index, records=self._batch(records, producer))
         try:
             answer = await self._ask(
@@ -122,12 +124,12 @@ class Writer:
 
     async def cancel(self, sent: Sent) -> None:
         """One attempt, for a record that is written outside of a transaction."""
-        site, topic, before = self.site, self.site.topic(SCHEDULE), sent.cancellation
-        assert topic is not None
+        site, before = self.site, sent.cancellation
+        assert sent.schedule_id is not None
         assert sent.offset is not None
         sent.cancellation = Cancellation.UNKNOWN
         with suppress(RaftKafkaError):
-            request = CancelScheduled(topic_id=topic.topic_id, partition=sent.partition, offset=sent.offset)
+            request = CancelScheduled(topic_id=sent.schedule_id, partition=sent.partition, offset=sent.offset)
             code = (await self._ask(sent.partition, request)).error_code
             if code is ErrorCode.NONE:
                 sent.cancellation = Cancellation.CONFIRMED

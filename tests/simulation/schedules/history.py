@@ -48,6 +48,9 @@ class Sent:
     fate: Fate = Fate.UNKNOWN
     offset: int | None = None
     """Its offset in the schedule, if the write is acknowledged."""
+    schedule_id: TopicId | None = None
+    is_dropped: bool = False
+    """Its schedule is emptied by the deletion of the target."""
     cancellation: Cancellation = Cancellation.NONE
     denied_ms: int | None = None
     """When a cancellation was refused, because the record did not wait."""
@@ -59,7 +62,7 @@ class Sent:
 
     @property
     def must_arrive(self) -> bool:
-        return self.fate is Fate.ACKNOWLEDGED and self.cancellation is Cancellation.NONE
+        return self.fate is Fate.ACKNOWLEDGED and self.cancellation is Cancellation.NONE and not self.is_dropped
 
 
 @dataclass(kw_only=True)
@@ -68,5 +71,12 @@ class ScheduleHistory:
     strangers: list[bytes] = field(default_factory=list)
     """The keys in the target that no writer has sent, such as those of notes."""
     deleted_targets: set[TopicId] = field(default_factory=set)
+    emptied_schedules: set[TopicId] = field(default_factory=set)
     is_complete: bool = False
     """Everything has been due for a while, and `copies` are filled in."""
+
+    def note_deletion(self, target_id: TopicId, schedule_id: TopicId) -> None:
+        self.deleted_targets.add(target_id)
+        self.emptied_schedules.add(schedule_id)
+        for each in self.sent.values():
+            each.is_dropped |= each.schedule_id == schedule_id

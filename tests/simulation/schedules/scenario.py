@@ -137,7 +137,9 @@ class DelayedDelivery(Judged):
         site, random = self.site, self.new_random()
         await asyncio.sleep(random.uniform(0, self.run.faults_s / 2))
         if is_deleted and (target := site.topic(TARGET)) is not None:
-            site.history.deleted_targets.add(target.topic_id)
+            schedule = site.topic(SCHEDULE)
+            assert schedule is not None
+            site.history.note_deletion(target.topic_id, schedule.topic_id)
             await site.administer(lambda admin: admin.delete_topics([TARGET]), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
             await asyncio.sleep(random.uniform(0, 1.0))
         if site.topic(TARGET) is None:

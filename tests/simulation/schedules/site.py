@@ -123,12 +123,11 @@ class Site:
         """Note the records that some replica of the schedule no longer has."""
         for node in self.world.nodes.values():
             starts = {
-                each.topic_partition.partition: each.log.log_start_offset
-                for each in node.partitions()
-                if each.topic == SCHEDULE
+                each.topic_partition: each.log.log_start_offset for each in node.partitions() if each.topic == SCHEDULE
             }
             for sent in self.history.sent.values():
-                if sent.deleted is None and sent.offset is not None and sent.offset < starts.get(sent.partition, 0):
+                start = starts.get((sent.schedule_id, sent.partition), 0)
+                if sent.deleted is None and sent.offset is not None and sent.offset < start:
                     sent.deleted = node.host, self.calendar.now_ms()
                     self.actions["records past retention"] += 1
 
