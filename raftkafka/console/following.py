@@ -2,6 +2,7 @@
 
 `message` is a match. `skipped` counts offsets that were passed unexamined. `undecoded` counts further records that may
 match but could not be decoded. `decided` gives the outcome for a message that was sent as open.
+`without_leader` lists the partitions that cannot be read, whenever that list changes.
 """
 
 from __future__ import annotations
@@ -16,9 +17,9 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.schema import as_json
 from raftkafka.console.context import Context
 from raftkafka.console.examining import examine
+from raftkafka.console.followed import Followed
 from raftkafka.console.matching import Filter
 from raftkafka.console.streams import Event
-from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.record.cursor import Cursor, Wanted
 
 FETCH_BYTES: Final = 256 << 10
@@ -37,13 +38,10 @@ _Unread = deque[tuple[TopicPartition, Cursor]]
 """What is left of the last poll, in its order."""
 
 
-async def follow(
-    context: Context, topic: TopicMetadata, partitions: list[TopicPartition], wanted: Filter
-) -> AsyncIterator[Event | None]:
+async def follow(context: Context, followed: Followed, wanted: Filter) -> AsyncIterator[Event | None]:
     now = asyncio.get_running_loop().time
-    async with context.clients.consumer(FETCH_BYTES) as consumer:
-        consumer.assign(partitions)
-        consumer.seek_to_end()
+    async with context.clients.consumer(FETCH_BYTES) as consumer, followed.read_by(consumer):
+        without_leader: list[int] = []
         yield None
         undecided: list[tuple[TopicPartition, int, int]] = []
         unread: _Unread = deque()
@@ -60,7 +58,12 @@ async def follow(
                 seen = await examine(place, cursor, Wanted(ROUND), context=context, consumer=consumer, wanted=wanted)
                 if cursor.batch is None:
                     unread.popleft()
-            await context.broker.admit_to_records(topic)  # the consumer may hold records from before a withdrawal
+            # The consumer may hold records from before a withdrawal, or from a new topic with the same name.
+            await context.broker.admit_to_records(followed.topic)
+            await followed.update(consumer)
+            if followed.without_leader != without_leader:
+                without_leader = followed.without_leader
+                yield "without_leader", {"partitions": without_leader}
             shown = [each.message for each in seen if each.message is not None]
             for each in shown:
                 if each.transaction == "open":
@@ -77,9 +80,9 @@ async def follow(
             if now() - checked >= _CHECK_S:
                 async for event in _decided(consumer, undecided):
                     yield event
-                if scanned:
+                if scanned and followed.led:
                     most = BEHIND_MAX if wanted == Filter() else max(BEHIND_MAX, BEHIND_MAX_S * scanned / busy_s)
-                    if skipped := await _skip(consumer, partitions, unread, most):
+                    if skipped := await _skip(consumer, followed.led, unread, most):
                         yield "skipped", {"count": skipped}
                 checked, busy_s, scanned = now(), 0.0, 0
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from raftkafka.client.consumer.marking import MarkingConsumer
+from raftkafka.client.offsets import ROWS_MAX
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.contents import Message
 from raftkafka.console.lanes import AHEAD_BYTES_MAX, Lane, Merge, Seen
@@ -23,6 +24,17 @@ SCANNED_BYTES_MAX: Final = 20_000_000
 TIME_MAX_S: Final = 8.0
 _POLL_MS: Final = 50
 _ROUND: Final = 200
+
+
+async def in_pieces[T](
+    look_up: Callable[[Sequence[TopicPartition]], Awaitable[dict[TopicPartition, T]]],
+    partitions: Sequence[TopicPartition],
+) -> dict[TopicPartition, T]:
+    """The client goes through all partitions of a call without yielding, and here it runs on the node's loop."""
+    found: dict[TopicPartition, T] = {}
+    for at in range(0, len(partitions), ROWS_MAX):
+        found |= await look_up(partitions[at : at + ROWS_MAX])
+    return found
 
 
 @dataclass(slots=True)

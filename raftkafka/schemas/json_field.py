@@ -1,7 +1,7 @@
 """The condition that a field of a JSON value exists or has a value: `customer.id = 7`, `$.items[0].sku`. Pure.
 
 Steps are separated by dots, as in JSONPath, with `[0]` for an element and `["a.b"]` for a name with dots. A list stands for each of
-its elements too, with or without `[*]`.
+its elements too, with or without `[*]`. What looks like another query language is refused, because it would find nothing.
 """
 
 from __future__ import annotations
@@ -16,8 +16,17 @@ from unicodedata import normalize
 from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced
 
-_STEP: Final = re.compile(r"""\.?([^\s.\[\]="']+)|\[(\d{1,9}|\*)\]|\["((?:[^"\\]|\\")*)"\]""")
+_STEP: Final = re.compile(r"""\.?([^\s.\[\]="'<>!~*]+)|\[(\d{1,9}|\*)\]|\["((?:[^"\\]|\\")*)"\]""")
 _ROOT: Final = re.compile(r"\$(?=[.\[])")
+_FORM: Final = "has to be like customer.id = 7, or customer.id for all that have it"
+_MISTAKES: Final = {
+    r"""^[\[{(]?\s*['`\u2018\u201c]""": "Put a text in double quotes, or in none",
+    r"^[=~<>!]": "The only comparison is =",
+    r"&&|\|\||[\s,;][\w$.\[\]*-]+\s*[!<>]?=|(?i:\s(and|or)\s.*[=<>])": "Give one condition",
+    r"""(?i)^(-?[\d.]+|true|false|null|".*")(\s+(and|or)\s|\s*[&|])""": "Give one condition",
+    r'^"': "The value is not a JSON string",
+}
+"""Patterns in a value that is not JSON, each with its advice."""
 
 
 @frozen
@@ -55,11 +64,21 @@ def json_field(text: str) -> JsonField:
         position = step.end()
     rest = text[position:].strip()
     if not steps or (rest and not rest.startswith("=")):
-        raise ValueError("has to be like customer.id = 7, or customer.id for all that have it")
+        raise ValueError(_FORM)
     if not rest:
         return JsonField(steps=tuple(steps), wanted=None)
     wanted = rest.removeprefix("=").removeprefix("=").strip()  # "==" means the same as "=".
+    _check_value(wanted)
     return JsonField(steps=tuple(steps), wanted=wanted)
+
+
+def _check_value(wanted: str) -> None:
+    try:
+        json.loads(wanted)
+    except ValueError, RecursionError:
+        for pattern, advice in _MISTAKES.items():
+            if re.search(pattern, wanted):
+                raise ValueError(f"{_FORM}. {advice}. A JSON string in double quotes may hold any text") from None
 
 
 def is_same_text(found: str, wanted: str) -> bool:

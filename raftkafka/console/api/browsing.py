@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Mapping
 from functools import partial
+from http import HTTPStatus
 from typing import Annotated, Final, Literal
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.client.consumer.consumer import Consumer
-from raftkafka.client.offsets import ROWS_MAX
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.contents import Message
-from raftkafka.console.api.errors import bad_request, refused_by
-from raftkafka.console.api.routes import Call, Routes
+from raftkafka.console.api.errors import HttpError, bad_request, refused_by
+from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Range, Says, Size
 from raftkafka.console.api.selection import (
     FieldCondition,
@@ -25,12 +26,14 @@ from raftkafka.console.api.selection import (
     partitions_of,
     readable_topic,
 )
+from raftkafka.console.context import Context
 from raftkafka.console.examining import examine
 from raftkafka.console.own_broker import partition_of
-from raftkafka.console.reading import TIME_MAX_S, Budget, Reading
+from raftkafka.console.reading import TIME_MAX_S, Budget, Reading, in_pieces
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
+from raftkafka.model.slices import sliced
 
 MESSAGES_MAX: Final = 500
 ANSWER_BYTES_MAX: Final = 4 << 20
@@ -41,7 +44,7 @@ class MessagesQuery:
     partition: WhichPartition = "all"
     from_: Annotated[
         str,
-        Size(1, 8_000),
+        Size(1, 2_000_000),
         Says(
             "earliest, latest, offset:N, timestamp:MS, or next:0:17,1:4 with the positions from the previous response. Reading "
             "backwards starts at that offset, before that time, or below those positions"
@@ -53,6 +56,7 @@ class MessagesQuery:
     key: WholeKey = None
     field: FieldCondition = None
     backward: bool = False
+    topic_id: Annotated[str | None, Size(0, 100), Says("that of the previous response; 409 if it has changed")] = None
 
 
 @frozen
@@ -66,6 +70,7 @@ class Messages:
     reached_ms: Annotated[int | None, Says("the timestamp that the scan has reached; null if no message was scanned")]
     without_leader: Annotated[tuple[int, ...], Says("partitions that were asked for and cannot be read at the moment")]
     undecoded: Annotated[int, Says("scanned messages that may match, but could not be decoded")]
+    topic_id: str
 
 
 ROUTES: Final = Routes()
@@ -75,10 +80,22 @@ ROUTES: Final = Routes()
     "GET", "/topics/{topic}/messages", "Read and search messages; one request scans at most 10,000 messages or 20 MB"
 )
 async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
-    context, query = call.context, call.query
-    topic = await readable_topic(context, call.path["topic"])
+    return await _page(call.context, call.path["topic"], call.query)
+
+
+@ROUTES.add(
+    "POST", "/topics/{topic}/messages/search", "As GET /topics/{topic}/messages, for a `from` too long for a URL"
+)
+async def search_messages(call: Call[NoQuery, MessagesQuery]) -> Messages:
+    return await _page(call.context, call.path["topic"], call.body)
+
+
+async def _page(context: Context, name: str, query: MessagesQuery) -> Messages:
+    topic = await readable_topic(context, name)
+    if query.topic_id not in (None, topic.topic_id.hex()):
+        raise HttpError(HTTPStatus.CONFLICT, ErrorCode.UNKNOWN_TOPIC_ID.name, f"{name} was deleted and created again")
     wanted = filter_of(query)
-    given = _given(query.from_)
+    given = await in_slices(_given, query.from_)
     partitions = partitions_of(topic, query.partition)
     if isinstance(given, dict):
         partitions = [each for each in partitions if each.partition in given]
@@ -90,8 +107,8 @@ async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
         budget = Budget(
             records=query.limit, answer_bytes=ANSWER_BYTES_MAX, until=asyncio.get_running_loop().time() + TIME_MAX_S
         )
-        earliest = await _in_pieces(consumer.beginning_offsets, partitions)
-        latest = await _in_pieces(consumer.end_offsets, partitions)
+        earliest = await in_pieces(consumer.beginning_offsets, partitions)
+        latest = await in_pieces(consumer.end_offsets, partitions)
         ends = earliest if query.backward else latest
         await asyncio.sleep(0)  # each pass over thousands of partitions gets a turn of its own
         reading = Reading(
@@ -126,6 +143,7 @@ async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
             if query.partition == "all"
             else []
         ),
+        topic_id=topic.topic_id.hex(),
     )
 
 
@@ -133,7 +151,7 @@ Given = Literal["earliest", "latest"] | tuple[Literal["offset", "timestamp"], in
 
 
 def _given(text: str) -> Given:
-    """Parse the `from` parameter."""
+    """Parse the `from` parameter. May pause."""
     if text == "earliest":
         return "earliest"
     if text == "latest":
@@ -145,7 +163,7 @@ def _given(text: str) -> Given:
         return ("timestamp", int(rest))
     if word == "next":
         places: dict[int, int] = {}
-        for part in rest.split(","):
+        for part in sliced(rest.split(",")):
             number, colon, offset = part.partition(":")
             if not colon or not is_number(number) or not is_number(offset) or int(number) in places:
                 break
@@ -153,17 +171,6 @@ def _given(text: str) -> Given:
         else:
             return places
     raise bad_request("query.from: has to be earliest, latest, offset:N, timestamp:MS or next:PARTITION:OFFSET,...")
-
-
-async def _in_pieces[T](
-    look_up: Callable[[Sequence[TopicPartition]], Awaitable[dict[TopicPartition, T]]],
-    partitions: Sequence[TopicPartition],
-) -> dict[TopicPartition, T]:
-    """The client goes through all partitions of a call without yielding, and here it runs on the node's loop."""
-    found: dict[TopicPartition, T] = {}
-    for at in range(0, len(partitions), ROWS_MAX):
-        found |= await look_up(partitions[at : at + ROWS_MAX])
-    return found
 
 
 async def _starts(
@@ -187,6 +194,6 @@ async def _starts(
         if kind == "offset":
             wanted = dict.fromkeys(earliest, number + 1 if backward else number)
         else:
-            found = await _in_pieces(lambda some: consumer.offsets_for_times(dict.fromkeys(some, number)), [*earliest])
+            found = await in_pieces(lambda some: consumer.offsets_for_times(dict.fromkeys(some, number)), [*earliest])
             wanted = {each: latest[each] if place is None else place.offset for each, place in found.items()}
     return {each: min(max(place, earliest[each]), latest[each]) for each, place in wanted.items()}

@@ -33,8 +33,9 @@ from raftkafka.console.api.selection import (
 from raftkafka.console.api.whole_message import whole_message
 from raftkafka.console.context import Context
 from raftkafka.console.examining import decoded
+from raftkafka.console.followed import Followed
 from raftkafka.console.following import follow
-from raftkafka.console.reading import TIME_MAX_S
+from raftkafka.console.reading import TIME_MAX_S, in_pieces
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.record.cursor import Cursor, Portion, Wanted
@@ -63,6 +64,7 @@ class NewMessage:
     encoding: Annotated[Literal["text", "base64"], Says("the encoding of the key, the value and header values")] = (
         "text"
     )
+    headers_encoding: Annotated[Literal["text", "base64"] | None, Says("replaces `encoding` for header values")] = None
     key_schema: _Encoded = None
     value_schema: _Encoded = None
     decoded_key: _Exported = None
@@ -76,8 +78,11 @@ class NewMessage:
 class Copy:
     topic: Annotated[str, Size(1, 249), Says("the target topic; the copy has the same bytes and a new timestamp")]
     partition: Annotated[
-        int | None, Range(0, INT32_MAX), Says("null chooses by key, or any partition if there is no key")
+        int | None,
+        Range(0, INT32_MAX),
+        Says("null is any partition if there is no key, else the message's own within its topic, else by key"),
     ] = None
+    timestamp_ms: Annotated[int | None, Says("that of the message; 409 if the offset now holds another one")] = None
 
 
 @frozen
@@ -118,14 +123,18 @@ async def resend_message(call: Call[NoQuery, Copy]) -> Written:
     await context.broker.topic(to.topic)
     if to.partition is not None:
         await context.broker.partition(to.topic, to.partition)
-    async with _reading(call) as (_, _, portion), context.clients.writer() as producer:
+    async with _reading(call) as (_, source, portion):
         [record] = portion.records
+        if to.timestamp_ms not in (None, record.timestamp_ms):
+            why = f"offset {record.offset} of {source} now holds another message"
+            raise HttpError(HTTPStatus.CONFLICT, "MESSAGE_CHANGED", why)
         if portion.omitted_headers:
             raise ApiError(ErrorCode.MESSAGE_TOO_LARGE, "the console cannot read all headers of this message")
-        written = await producer.send(
-            to.topic, record.value, key=record.key, partition=to.partition, headers=list(record.headers)
-        )
-    return Written(partition=written.partition, offset=written.offset, timestamp_ms=written.timestamp_ms)
+        partition = to.partition
+        if partition is None and record.key is not None and to.topic == source.topic:
+            partition = source.partition  # its producer may have another partitioner than ours
+        headers = list(record.headers)
+        return await _write(context, to.topic, partition=partition, key=record.key, value=record.value, headers=headers)
 
 
 @asynccontextmanager
@@ -157,7 +166,7 @@ async def _reading(call: Call[Any, Any]) -> AsyncIterator[tuple[MarkingConsumer,
 @ROUTES.add(
     "GET",
     "/topics/{topic}/follow",
-    "New messages as they come: `message`, `skipped` where there are too many, `undecoded`, and `decided`",
+    "New messages as they come: `message`, `skipped` where there are too many, `undecoded`, `decided` and `without_leader`",
     answer=EventStream,
 )
 async def follow_messages(call: Call[FollowQuery, None]) -> ASGIApp:
@@ -165,7 +174,12 @@ async def follow_messages(call: Call[FollowQuery, None]) -> ASGIApp:
     wanted = filter_of(call.query)
     topic = await readable_topic(context, call.path["topic"])
     partitions = partitions_of(topic, call.query.partition)
-    return call.stream(lambda: follow(context, topic, partitions, wanted))
+    # The ends are known before the response begins, so that the stream has every message that is written afterwards.
+    since_ms = context.node.clock.now_ms()
+    async with context.clients.reader() as consumer:
+        ends = await in_pieces(consumer.end_offsets, partitions)
+    followed = Followed(context.broker, topic, ends, since_ms=since_ms, is_whole=call.query.partition == "all")
+    return call.stream(lambda: follow(context, followed, wanted))
 
 
 @ROUTES.add("POST", "/topics/{topic}/messages", "Produce one message", status=HTTPStatus.CREATED)
@@ -175,16 +189,35 @@ async def produce_message(call: Call[NoQuery, NewMessage]) -> Written:
     await context.broker.topic(topic)
     if new.partition is not None:
         await context.broker.partition(topic, new.partition)
-    headers = [
-        (name, taken(value, new.encoding, f"body.headers[{at}][1]")) for at, (name, value) in enumerate(new.headers)
-    ]
+    encoding = new.headers_encoding or new.encoding
+    headers = [(name, taken(value, encoding, f"body.headers[{at}][1]")) for at, (name, value) in enumerate(new.headers)]
     key = await _bytes_of(context, "key", new.key, new.encoding, new.key_schema)
     value = await _bytes_of(context, "value", new.value, new.encoding, new.value_schema)
     # Deserializers prefer these headers to the new prefix.
     outdated = {"__key_schema_id": new.key_schema, "__value_schema_id": new.value_schema}
     headers = [(name, content) for name, content in headers if outdated.get(name) is None]
-    async with context.clients.writer() as producer:
-        written = await producer.send(topic, value, key=key, partition=new.partition, headers=headers)
+    return await _write(context, topic, partition=new.partition, key=key, value=value, headers=headers)
+
+
+async def _write(
+    context: Context,
+    topic: str,
+    *,
+    partition: int | None,
+    key: bytes | None,
+    value: bytes | None,
+    headers: list[tuple[str, bytes | None]],
+) -> Written:
+    try:
+        async with context.clients.writer() as producer:
+            written = await producer.send(topic, value, key=key, partition=partition, headers=headers)
+    except ApiError as error:
+        # A user who may write to no topic gets no producer id. That refusal names the cluster.
+        if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            raise ApiError(
+                ErrorCode.TOPIC_AUTHORIZATION_FAILED, f"not authorized to write to topic {topic!r}"
+            ) from error
+        raise
     return Written(partition=written.partition, offset=written.offset, timestamp_ms=written.timestamp_ms)
 
 

@@ -10,15 +10,17 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from http import HTTPStatus
 from typing import Annotated, Any, Final, Literal
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 
 from raftkafka.console.api.errors import HttpError
 from raftkafka.console.api.routes import INT32_MAX, Call, NoQuery, Routes
 from raftkafka.console.api.schema import Range, Says, Size
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
+from raftkafka.schemas.client import RegistryClient
 from raftkafka.schemas.errors import RegistryError
 from raftkafka.schemas.limits import IMPORTS_MAX
+from raftkafka.schemas.lists import rows_of
 from raftkafka.schemas.registering import register
 
 PAGE_MAX: Final = 5_000
@@ -56,7 +58,10 @@ class SubjectVersion(SubjectQuery):
 @frozen
 class Subjects:
     enabled: Annotated[bool, Says("false: no node has schema.registry.listener or schema.registry.url")]
-    subjects: Annotated[tuple[str, ...], Says("those that the caller may see; the last page is not full")]
+    subjects: Annotated[
+        tuple[str, ...],
+        Says("those that the caller may see; an outside registry may return fewer than `limit` before the end"),
+    ]
 
 
 @frozen
@@ -72,7 +77,7 @@ class RegisteredSchema:
     format: Annotated[str, Says("AVRO, PROTOBUF or JSON")]
     schema: str
     references: Annotated[tuple[tuple[str, SubjectVersion], ...], Says("each with the name that the schema uses")]
-    versions: Annotated[tuple[SubjectVersion, ...], Says("the one asked for, or up to 5,000 that have the id")]
+    versions: Annotated[tuple[SubjectVersion, ...], Says("the one asked for, or all that have the id")]
 
 
 @frozen
@@ -81,16 +86,17 @@ class SchemaReference(SubjectVersion):
 
 
 @frozen
+class Registration:
+    id: int
+    version: int
+
+
+@frozen
 class NewSchema(SubjectQuery):
     schema: str
     format: Literal["AVRO", "PROTOBUF", "JSON"] = "AVRO"
     references: Annotated[tuple[SchemaReference, ...], Size(0, IMPORTS_MAX)] = ()
-
-
-@frozen
-class Registration:
-    id: int
-    version: int
+    based_on: Annotated[Registration | None, Says("the version that was edited; 409 unless it is the latest")] = None
 
 
 ROUTES: Final = Routes()
@@ -102,8 +108,18 @@ async def register_schema(call: Call[NoQuery, NewSchema]) -> Registration:
     references = [{"name": each.name, "subject": each.subject, "version": each.version} for each in new.references]
     request = {"schema": new.schema, "schemaType": new.format, "references": references}
     with _as_http_errors("a registration"):
+        if new.based_on is not None:
+            await _check_latest(call.context.registry, new.subject, new.based_on)
         found = await register(call.context.registry.call, new.subject, request)
         return Registration(id=found["id"], version=found["version"])
+
+
+async def _check_latest(registry: RegistryClient, subject: str, expected: Registration) -> None:
+    """The registry's own condition, a `version` in the request, would add a property to the schema and change its id."""
+    found = await registry.call("GET", f"/subjects/{quote(subject, safe='')}/versions/latest")
+    if (latest := Registration(id=found["id"], version=found["version"])) != expected:
+        why = f"the latest version of {subject} is now {latest.version}, with id {latest.id}"
+        raise HttpError(HTTPStatus.CONFLICT, "SUBJECT_CHANGED", why)
 
 
 @ROUTES.add("GET", "/schemas", "List the subjects of the schema registry")
@@ -138,7 +154,12 @@ async def get_schema_version(call: Call[SubjectVersion, None]) -> RegisteredSche
 @ROUTES.add("GET", "/schemas/id", "Get a schema by its id")
 async def get_schema_by_id(call: Call[SchemaIdQuery, None]) -> RegisteredSchema:
     base = f"/schemas/ids/{call.query.schema_id}"
-    versions = await _ask(call, f"{base}/versions?limit={PAGE_MAX}", lambda found: tuple(map(_version, found)))
+
+    async def page(paging: dict[str, str]) -> list[SubjectVersion]:
+        return list(map(_version, await call.context.registry.call("GET", f"{base}/versions?{urlencode(paging)}")))
+
+    with _as_http_errors(f"GET {base}/versions"):
+        versions = tuple([each async for each in rows_of(page, PAGE_MAX)])
     return await _ask(call, base, lambda found: _schema(versions, found | {"id": call.query.schema_id}))
 
 

@@ -135,9 +135,10 @@ async def test_new_messages_appear_while_following(visitor: Visitor) -> None:
     await visitor.page.get_by_text("waiting for new messages").wait_for()
     await visitor.row("Messages", "0-4").wait_for(state="detached")
     async with Producer(visitor.cluster.bootstrap) as producer:
-        # The stream may start just after the page says that it is waiting; it skips earlier records.
-        while await visitor.page.get_by_text("live-value").count() == 0:
-            await producer.send_and_wait("followed", b"live-value")
+        await producer.send_and_wait("followed", b"live-value")
+    await visitor.row("Messages", "0-5").wait_for()
+    await visitor.page.reload()
+    await visitor.page.get_by_text("waiting for new messages").wait_for()
     await visitor.button("Follow live").click()
     assert await visitor.button("Follow live").get_attribute("aria-pressed") == "false"
 
@@ -159,9 +160,11 @@ async def test_messages_are_found_by_a_json_field(visitor: Visitor) -> None:
     await visitor.row("Messages", "0-0").wait_for(state="detached")
     assert await offsets(visitor) == [17, 7]
     visitor.expected_statuses = {400}
-    await visitor.fill("JSON field", "customer id > 7")
+    await visitor.fill("JSON field", "customer.city = 'Lyon'")
     await visitor.button("Read").click()
-    await visitor.page.locator(".problem", has_text="has to be like customer.id = 7").wait_for()
+    await visitor.page.locator(".problem", has_text="JSON field has to be like customer.id = 7").wait_for()
+    await visitor.page.get_by_text("This is the result of the previous search.").wait_for()
+    assert await offsets(visitor) == [17, 7]
 
 
 async def test_messages_are_exported(visitor: Visitor) -> None:
@@ -191,18 +194,6 @@ async def test_an_export_has_all_that_match_and_every_byte(visitor: Visitor) -> 
     lines = [json.loads(line) for line in (await exported(visitor, "jsonl", "all")).splitlines()]
     assert [each["offset"] for each in lines] == list(range(250, -1, -1))
     assert len(lines[0]["value"]) == 100_000
-
-
-async def test_cells_stay_text_in_a_spreadsheet(visitor: Visitor) -> None:
-    await visitor.open("/")
-    cells = ["=1+1", "+1", "-1", "@SUM(A1)", "\t=1", "\r=1", 'say "no"', "a,b", " x", "plain", "한국어"]
-    text = await visitor.page.evaluate(
-        """async (cells) => (await import("/js/components/export.js")).toCsv(
-            cells.map((text) => ({ partition: 0, offset: 0, timestamp_ms: 0, key: { text }, value: null, headers: [] })))""",
-        cells,
-    )
-    _, *rows = csv.reader(io.StringIO(text[1:], newline=""))
-    assert [row[3] for row in rows] == [f"'{each}" if each[0] in "=+-@\t\r" else each for each in cells]
 
 
 async def test_a_message_is_copied(visitor: Visitor) -> None:

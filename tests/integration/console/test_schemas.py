@@ -21,7 +21,7 @@ from tests.integration.console.screens import PHONE, SCREENSHOTS
 from tests.support import registries
 from tests.support.clusters import Cluster
 from tests.support.console.browser import Visitor
-from tests.support.nodes.fixtures import assert_no_traceback
+from tests.support.nodes.fixtures import QUICK, assert_no_traceback
 
 CITIES = ("Lisbon", "서울", "Nairobi")
 BIG = 2**63 - 1
@@ -58,7 +58,7 @@ def serialized(url):
 
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def node(tmp_path_factory):
-    """A node with a registry, and the values in its topics."""
+    """A node with a registry, the values in its topics, and the registry's URL."""
     cluster = Cluster(tmp_path_factory.mktemp("schemas") / "cluster", 1, {})
     try:
         urls = registries.turn_on(cluster)
@@ -71,7 +71,7 @@ async def node(tmp_path_factory):
                 await cluster.create_topic(topic, partitions=1)
                 for each in written:
                     await producer.send_and_wait(topic, each, key=b"order")
-        yield cluster, values
+        yield cluster, values, urls[1]
     finally:
         cluster.close()
     assert_no_traceback([cluster])
@@ -286,7 +286,9 @@ async def test_differences_lead_from_one_text_to_the_other_and_are_bounded(reade
 
 async def test_a_cluster_without_a_registry_says_how_to_get_one(visitor):
     await visitor.open("/schemas")
-    assert "schema.registry.listener" in await visitor.card("This cluster has no schema registry").inner_text()
+    advice = await visitor.card("This cluster has no schema registry").inner_text()
+    assert "schema.registry.listener" in advice
+    assert "rk up --schema-registry" in advice
     await visitor.screenshot("off")
 
 
@@ -398,3 +400,72 @@ async def test_a_user_who_may_not_read_the_subject_stays_on_the_list(reader):
     await reader.says("The schema is version 1 of write-only")
     await reader.row("Subjects", "write-only").wait_for()
     assert reader.page.url.endswith("#/schemas?search=write-only")
+
+
+async def test_a_new_version_starts_from_the_latest_and_loses_no_colleagues_field(reader):
+    page, subject = reader.page, "shared-value"
+    optional = [{"name": name, "type": "string", "default": ""} for name in ("first", "second", "mine")]
+    await register(reader, subject, record(*FIELDS))
+    await reader.open(f"/schemas/{subject}?version=x")
+    await page.get_by_text("Versions count from 1.").wait_for()
+    await register(reader, subject, record(*FIELDS, optional[0]))
+    await reader.button("New version").click()
+    text = page.locator("dialog").get_by_label("Schema", exact=True)
+    assert json.loads(await text.input_value())["fields"] == [*FIELDS, optional[0]]
+    await reader.row("Versions", "2").wait_for()
+
+    await register(reader, subject, record(*FIELDS, *optional[:2]))
+    reader.expected_statuses = {409}
+    await text.fill(record(*FIELDS, optional[0], optional[2]))
+    await reader.dialog_button("Register").click()
+    await page.get_by_text("has changed since you began with version 2").wait_for()
+    await page.keyboard.press("Escape")
+    await reader.button("New version").click()
+    await text.fill(record(*json.loads(await text.input_value())["fields"], optional[2]))
+    await reader.dialog_button("Register").click()
+    await reader.says("The schema is version 4")
+
+
+async def test_a_copy_that_does_not_fit_the_targets_schema_needs_a_tick(reader):
+    page = reader.page
+    await reader.cluster.create_topic("strict", partitions=1)
+    await register(reader, "strict-value", '"long"')
+    await reader.open("/messages?topic=avro")
+    await reader.row("Messages", "0-0").press("Enter")
+    await reader.button("Send again…").click()
+    await reader.fill("To topic", "strict")
+    await reader.dialog_button("Send again").click()
+    await page.get_by_text("Nothing was written.").wait_for()
+    await page.get_by_text("The value is not encoded with a schema of strict-value.").wait_for()
+    await page.get_by_label("Send it anyway").check()
+    await reader.dialog_button("Send again").click()
+    await reader.says("Written to strict, partition 0, at offset 0")
+
+
+async def test_an_outside_registry_decodes_encodes_and_is_only_read(browser, node, new_cluster):
+    """The registry is that of `node`, which this cluster knows only by its URL."""
+    cluster = new_cluster(1, QUICK | {"schema.registry.url": node[2]})
+    cluster.start()
+    await cluster.ready()
+    await cluster.create_topic("avro", partitions=1)
+    async with Producer(cluster.bootstrap) as producer:
+        await producer.send_and_wait("avro", node[1]["avro"][1])
+    visitor = Visitor(browser, cluster, SCREENSHOTS / "outside-registry")
+    try:
+        await visitor.enter()
+        page = visitor.page
+        await visitor.open("/messages?topic=avro&field=name%3D서울")
+        await visitor.button("Produce message").click()
+        await page.locator("dialog").get_by_label("Value", exact=True).fill('{"name": "서울", "number": 7}')
+        await visitor.dialog_button("Produce").click()
+        await visitor.row("Messages", "0-1").get_by_role("link", name="Avro").click()
+        await page.get_by_role("link", name="avro-value").click()
+        visitor.expected_statuses = {400}
+        await visitor.button("New version").click()
+        await visitor.dialog_button("Register").click()
+        await page.locator("dialog .problem", has_text="read-only").wait_for()
+        await visitor.open("/schemas?search=protobuf")
+        await visitor.row("Subjects", "protobuf-value").get_by_text("Protobuf", exact=True).wait_for()
+        visitor.assert_no_complaints()
+    finally:
+        await visitor.leave()

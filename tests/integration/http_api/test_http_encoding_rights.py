@@ -29,3 +29,10 @@ async def test_encoding_needs_the_rights_on_the_topic_and_on_the_subject(shop):
     await shop.allow(writer, f"READ topic {SUBJECT}")
     assert (await writer.change("POST", "/topics/jobs/messages", body))["offset"] == 0
     assert (await writer.get("/topics/jobs/partitions/0/messages/0"))["value"]["text"].encode() == HI
+
+
+async def test_a_user_who_may_write_nowhere_is_told_the_topic(shop):
+    browser = await shop.user("READ topic payments")
+    status, refusal = await browser.ask("POST", "/topics/payments/messages", {"value": "v"})
+    assert (status, refusal["error"]["code"]) == (403, "TOPIC_AUTHORIZATION_FAILED")
+    assert "payments" in refusal["error"]["message"]

@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from raftkafka.client import Consumer, Producer, TopicPartition
+from raftkafka.client import Admin, Consumer, NewPartitions, Producer, TopicPartition
 from raftkafka.client.consumer.marking import MarkingConsumer
 from tests.support.console.http_client import Browser, EventSource
+from tests.support.nodes.fixtures import QUICK
 from tests.support.waiting import PATIENCE_S, eventually
 
 if TYPE_CHECKING:
@@ -189,3 +190,68 @@ async def test_paging_with_any_timestamps(shared_single: Cluster, browser: Brows
             written.append((time_ms, done.partition, done.offset))
     listed = await pages(browser, 3, backward=backward)
     assert sorted((each["timestamp_ms"], each["partition"], each["offset"]) for each in listed) == sorted(written)
+
+
+async def test_a_stream_has_added_partitions_and_ends_with_its_topic(shared_single: Cluster, browser: Browser) -> None:
+    got: list[Any] = []
+    async with Admin(shared_single.bootstrap) as admin:
+        await browser.change("POST", "/topics/t/messages", {"partition": 0, "value": "old"})
+        with browser.stream("/topics/t/follow") as events:
+            await asyncio.to_thread(events.ready)
+            await browser.change("POST", "/topics/t/messages", {"partition": 0, "value": "new"})
+            await admin.create_partitions([NewPartitions(name="t", count=4)])
+            async with Producer(shared_single.bootstrap) as producer:
+                for partition in (2, 3):
+                    await producer.send("t", b"new", partition=partition, timestamp_ms=1)
+            shown = await until_events(events, "message", 3, got)
+            assert sorted((each["partition"], each["offset"]) for each in shown) == [(0, 1), (2, 0), (3, 0)]
+            await admin.delete_topics(["t"])
+            assert b"UNKNOWN_TOPIC_ID" in await asyncio.to_thread(events.rest)
+
+
+async def test_a_copy_keeps_the_partition_of_its_key(browser: Browser) -> None:
+    for partition in (0, 1):  # the key's hash names only one of them
+        written = await browser.change("POST", "/topics/t/messages", {"partition": partition, "key": "k"})
+        path = f"/topics/t/partitions/{partition}/messages/{written['offset']}/resend"
+        body = {"topic": "t", "timestamp_ms": written["timestamp_ms"]}
+        assert (await browser.change("POST", path, body))["partition"] == partition
+    status, refusal = await browser.ask("POST", path, body | {"timestamp_ms": 1})
+    assert (status, refusal["error"]["code"]) == (409, "MESSAGE_CHANGED")
+    assert len(await pages(browser, 10, backward=False)) == 4
+
+
+@pytest.mark.timeout(150)
+async def test_a_search_continues_in_thousands_of_partitions(shared_single: Cluster, browser: Browser) -> None:
+    await shared_single.create_topic("wide", partitions=1_400, replicas=1)
+    for partition in (0, 1_399):
+        await browser.change("POST", "/topics/wide/messages", {"partition": partition, "value": "v"})
+    first = await browser.get("/topics/wide/messages?limit=1")
+    start = "next:" + ",".join(f"{number}:{offset}" for number, offset in first["next"].items())
+    body = {"from": start, "topic_id": first["topic_id"]}
+    second = await browser.change("POST", "/topics/wide/messages/search", body)
+    assert [each["partition"] for each in first["messages"] + second["messages"]] == [0, 1_399]
+    assert second["end_reached"]
+    assert (await browser.ask("POST", "/topics/t/messages/search", body))[0] == 409
+
+
+async def test_a_stream_names_a_partition_without_a_leader_and_reads_it_later(new_cluster: Any) -> None:
+    cluster, got = new_cluster(3, QUICK), list[Any]()
+    cluster.start()
+    await cluster.ready()
+    await cluster.create_topic("t", partitions=3, replicas=1)
+    [away] = [each.partition for each in (await cluster.topic("t")).partitions if each.leader_id == 3]
+    browser = await asyncio.to_thread(Browser, cluster, 1)
+    await browser.change("POST", "/topics/t/messages", {"partition": away, "value": "old"})
+    await cluster.stop(3)
+
+    async def is_away() -> bool:
+        return bool((await browser.get("/topics/t"))["partitions"][away]["leader"] != 3)
+
+    await eventually(is_away, "the partition has no leader")
+    with browser.stream("/topics/t/follow") as events:
+        assert await until_events(events, "without_leader", 1, got) == [{"partitions": [away]}]
+        cluster.start(3)
+        async with Producer(cluster.bootstrap) as producer:
+            await producer.send("t", b"new", partition=away)
+        assert [each["value"]["text"] for each in await until_events(events, "message", 1, got)] == ["new"]
+        assert (await until_events(events, "without_leader", 2, got))[-1] == {"partitions": []}

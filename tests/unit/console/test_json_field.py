@@ -59,6 +59,37 @@ def test_what_cannot_be_read_is_refused(text: str) -> None:
         json_field(text)
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        *("city = 'Lyon'", "city = \u201cLyon\u201d", 'city = "Lyon', "tags = ['red']", "items.*.sku = 1"),
+        *(
+            "a = 7 and b = paid",
+            "a = x OR b > 1",
+            "a=7&&b=8",
+            "a=7&b=8",
+            "a = 7, b = 8",
+            "a = 7 or 8",
+            'a = "x" or "y"',
+        ),
+        *("a != 7", "a!=7", "a>=7", "a<7", "a => 7", "a =~ x", "a === 7"),
+    ],
+)
+def test_other_query_languages_are_refused(text: str) -> None:
+    with pytest.raises(ValueError, match=r"customer\.id = 7"):
+        json_field(text)
+
+
+@pytest.mark.parametrize("value", ["war and peace", "O'Brien", "aGk=", "/shop?a=1&b=2", "[INFO] up", "1,5"])
+def test_a_plain_text_needs_no_quotes(value: str) -> None:
+    assert json_field(f"a = {value}").is_in(json.dumps({"a": value}))
+
+
+@pytest.mark.parametrize("value", ["'Lyon'", "7 and b = paid", "> 7"])
+def test_any_text_is_found_in_double_quotes(value: str) -> None:
+    assert json_field(f'["a>"] = "{value}"').is_in(json.dumps({"a>": value}))
+
+
 @pytest.mark.parametrize("value", [None, b"", b"plain", b"\xff\xfe\x00", b"7", b'"text"', b"[" * 100_000, b'{"a": 1'])
 def test_values_without_fields(value: bytes | None) -> None:
     assert not json_field("a").is_in(value)

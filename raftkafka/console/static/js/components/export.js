@@ -3,12 +3,17 @@
 
 import { field } from "./parts.js";
 import { get, segment } from "../api.js";
-import { h } from "../dom.js";
+import { gapsOf, Reading } from "./reading.js";
+import { h, put } from "../dom.js";
 import { isDate, number } from "../format.js";
 import { octets } from "./payload.js";
 import { openDialog } from "./dialog.js";
+import { say } from "./notice.js";
 import { t } from "../i18n/texts.js";
 
+const MOST = 5_000;
+const PAGE = 500;
+const NO_TIMESTAMP = -1;
 const BYTE_ORDER_MARK = "\uFEFF"; // without it, Excel does not read UTF-8
 const FORMULA = /^[' ]*[=+\-@\t\r\n]/; // as in operations/text_formats/offsets_file.py
 
@@ -38,11 +43,15 @@ function cell(value) {
 
 export function toCsv(messages) {
   const isPlain = (part) => isText(part) && !hasSchema(part); // a schema id may be valid UTF-8, but has NUL bytes
-  const plain = (part) => (part === null ? null : isPlain(part) ? part.text : base64(part));
+  const written = (part, asText = isPlain(part)) => (part === null ? null : asText ? part.text : base64(part));
+  const headersOf = ({ headers }) => {
+    const asText = headers.every(([, part]) => isPlain(part)); // the column `base64` speaks for all of them
+    return headers.length ? JSON.stringify(headers.map(([name, part]) => [name, written(part, asText)])) : "";
+  };
+  const timeOf = (ms) => (ms === NO_TIMESTAMP ? null : isDate(ms) ? new Date(ms).toISOString() : ms);
   const more = extras(messages);
   const rows = messages.map((each) => [
-    each.partition, each.offset, isDate(each.timestamp_ms) ? new Date(each.timestamp_ms).toISOString() : each.timestamp_ms, plain(each.key), plain(each.value),
-    each.headers.length ? JSON.stringify(each.headers.map(([name, part]) => [name, plain(part)])) : "",
+    each.partition, each.offset, timeOf(each.timestamp_ms), written(each.key), written(each.value), headersOf(each),
     [["key", [each.key]], ["value", [each.value]], ["headers", each.headers.map(([, part]) => part)]].filter(([, list]) => !list.every(isPlain)).map(([name]) => name).join(" "),
     ...more.map(([, read]) => read(each)),
   ]);
@@ -58,29 +67,46 @@ export function toJsonLine(message) {
 }
 
 /** The message with all its bytes: a list has only the beginning of large ones, and their first headers. */
-export async function whole(topic, message) {
+export async function whole(topic, message, signal = undefined) {
   if (!parts(message).some(isCut) && !message.headers_omitted) return message;
-  return get(`/topics/${segment(topic)}/partitions/${message.partition}/messages/${message.offset}`);
+  const found = await get(`/topics/${segment(topic)}/partitions/${message.partition}/messages/${message.offset}`, {}, signal);
+  if (String(found.timestamp_ms) !== String(message.timestamp_ms)) throw new Error(t("messages.recreated"));
+  return found;
 }
 
-/**
- * `shown`: the page's messages. `readOn` continues reading and returns all matches; it is null if there are no more.
- * `cancel` stops it.
- */
-export function exportMessages(topic, shown, { readOn, cancel }) {
+/** `list`: the page's Reading or Following. The export reads on in a copy, so the page and its search are not affected. */
+export function exportMessages(list) {
+  const { topic } = list;
+  const shown = { ...list };
+  const reading = list instanceof Reading && !list.isAtEnd ? new Reading(list) : null;
+  const count = shown.rows.length;
   const format = field(t("export.format"), { options: [["csv", t("export.csv")], ["jsonl", t("export.jsonl")]] });
-  const which = field(t("export.which"), { options: [["shown", t("export.shown", { count: shown.length, shown: number(shown.length) })], ...(readOn === null ? [] : [["all", t("export.all")]])] });
-  const { dialog } = openDialog({
+  const which = field(t("export.which"), { options: [["shown", t("export.shown", { count, shown: number(count) })], ...(reading === null ? [] : [["all", t("export.all")]])] });
+  const progress = h("p.small.muted", { role: "status" });
+  const closing = new AbortController();
+
+  async function firstMatches() {
+    while (!reading.isAtEnd && reading.rows.length <= MOST) {
+      await reading.step(PAGE, closing.signal);
+      put(progress, t("export.progress", { shown: number(reading.rows.length), scanned: number(reading.scanned) }));
+    }
+    return { ...reading, rows: reading.rows.slice(0, MOST), cut: reading.rows.length > MOST ? t("export.cut", { shown: number(MOST) }) : null };
+  }
+
+  openDialog({
     title: t("export.title", { topic }),
-    body: [format, which],
+    body: [format, which, progress],
     closingStops: true,
-    onClose: cancel,
+    onClose: () => closing.abort(),
     actions: [{ label: t("export.run"), kind: "primary", run: async () => {
+      const found = which.input.value === "all" ? await firstMatches() : shown;
       const messages = [];
-      for (const each of which.input.value === "all" ? await readOn() : shown) if (dialog.open) messages.push(await whole(topic, each));
-      if (!dialog.open) return;
+      for (const each of found.rows) messages.push(await whole(topic, each, closing.signal));
+      closing.signal.throwIfAborted();
       const isCsv = format.input.value === "csv";
       download(`${topic}.${format.input.value}`, isCsv ? toCsv(messages) : messages.map((each) => `${toJsonLine(each)}\n`).join(""), isCsv ? "text/csv" : "application/x-ndjson");
+      const lacks = [found.cut, ...Object.values(gapsOf(found))].filter(Boolean);
+      if (lacks.length) say(lacks.join(" "), { key: "export", stays: true });
     } }],
   });
 }

@@ -53,8 +53,8 @@ export function showMessage(topic, message, onResent = () => {}, patterns = {}) 
         h("dt", {}, t("topic")), h("dd.mono", {}, topic),
         h("dt", {}, t("time")), h("dd.num", {}, zonedTime(message.timestamp_ms)),
         message.transaction ? [h("dt", {}, t("message.transaction")), h("dd", {}, transactionPill(message))] : null,
-        h("dt", {}, t("key")), h("dd", {}, origin(message.key), payload(message.key, patterns.key, !origin(message.key))),
-        message.headers.map(([name, part]) => [h("dt.mono", {}, marked(name, patterns.headers)), h("dd", {}, payload(part, patterns.headers, true))])),
+        h("dt", {}, t("key")), h("dd", {}, origin(message.key), payload(message.key, patterns.key, !origin(message.key)), cutNote(message.key)),
+        message.headers.map(([name, part]) => [h("dt.mono", {}, marked(name, patterns.headers)), h("dd", {}, payload(part, patterns.headers, true), cutNote(part))])),
       message.headers_omitted ? h("p.small.muted", {}, t("message.headers.omitted", { shown: number(message.headers_omitted) })) : null,
       h("h3", {}, t("value"), " ", h("span.small.muted", {}, message.value === null ? "" : bytes(message.value.size))),
       value,
@@ -66,6 +66,8 @@ export function showMessage(topic, message, onResent = () => {}, patterns = {}) 
     ],
   });
 }
+
+const cutNote = (part) => (isCut(part) ? h("p.small.muted", {}, t("message.start", { size: bytes(part.size) })) : null);
 
 /** The text with the name of its Protobuf message, as the encoder reads it. Without that, a copy could become another message. */
 function named(part) {

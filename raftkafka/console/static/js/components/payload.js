@@ -1,7 +1,9 @@
 // Lossless display of bytes and JSON. JSON is indented from its source text, because parsing would round a 20-digit
 // number. Only the white space between tokens changes.
 
+import { bytes } from "../format.js";
 import { h } from "../dom.js";
+import { t } from "../i18n/texts.js";
 
 const INDENT = "  ";
 const MOST_INDENTS = 40;
@@ -73,6 +75,6 @@ export function hexDump(content) {
     const letters = row.map((each) => (each > 31 && each < 127 ? String.fromCharCode(each) : ".")).join("");
     lines.push(`${at.toString(16).padStart(8, "0")}  ${left.padEnd(23)}  ${right.padEnd(23)}  |${letters}|`);
   }
-  if (content.length > MOST_HEX_BYTES) lines.push("…");
+  if (content.length > MOST_HEX_BYTES) lines.push(t("message.hex.cut", { size: bytes(MOST_HEX_BYTES) }));
   return `${lines.join("\n")}\n`;
 }

@@ -9,6 +9,10 @@ import { words } from "./notice.js";
 
 const PARTS = ["key", "value"];
 
+/** For the key and the value: the latest schema, null if there is none, or {problem} if that is unknown. */
+export const topicSchemas = (topic, seen = {}) => get(`/topics/${segment(topic)}/schemas`, seen)
+  .catch((error) => Object.fromEntries(PARTS.map((part) => [part, { problem: words(error).text }])));
+
 /**
  * `shown`: messages of the topic, which suggest a subject and a Protobuf message. `onFound()` is called if a schema applies.
  * `chosen(part)` gives the API's `key_schema` or `value_schema`, and throws if the user has yet to decide.
@@ -16,15 +20,13 @@ const PARTS = ["key", "value"];
 export function schemaChoices(topic, shown, onFound) {
   const element = h("div.stack", { hidden: true });
   const seen = Object.fromEntries(PARTS.map((part) => [part, shown.map((each) => each[part]?.decoded).find((each) => each?.schema_id && !each.problem)]));
-  const choices = get(`/topics/${segment(topic)}/schemas`, { key_schema_id: seen.key?.schema_id, value_schema_id: seen.value?.schema_id })
-    .catch((error) => Object.fromEntries(PARTS.map((part) => [part, { problem: words(error).text }])))
-    .then((found) => {
-      const made = new Map(PARTS.filter((part) => found[part] !== null).map((part) => [part, choice(part, found[part], seen[part]?.message)]));
-      put(element, [...made.values()].map((each) => each.element));
-      element.hidden = made.size === 0;
-      if (PARTS.some((part) => found[part]?.subject)) onFound();
-      return made;
-    });
+  const choices = topicSchemas(topic, { key_schema_id: seen.key?.schema_id, value_schema_id: seen.value?.schema_id }).then((found) => {
+    const made = new Map(PARTS.filter((part) => found[part] !== null).map((part) => [part, choice(part, found[part], seen[part]?.message)]));
+    put(element, [...made.values()].map((each) => each.element));
+    element.hidden = made.size === 0;
+    if (PARTS.some((part) => found[part]?.subject)) onFound();
+    return made;
+  });
   return { element, chosen: async (part) => (await choices).get(part)?.chosen() ?? null };
 }
 

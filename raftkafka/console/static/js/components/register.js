@@ -14,16 +14,22 @@ const REFERENCE = /^([^=]+)=(.+)\/(\d+)$/; // as `rk schema register --reference
 const NAME_MAX = 4_000;
 const VERSION_MAX = 2 ** 31 - 1;
 
-/** A new version of `name` starts as a copy of the schema `from`. */
+/** A new version of `name` starts as a copy of its latest schema, `from`. The node refuses it if that is no longer the latest. */
 export function registerSchema(name = "", from = null) {
   const subject = field(t("schemas.subject"), { value: name, mono: true, required: true, maxlength: String(NAME_MAX), readOnly: from !== null, hint: from === null ? t("register.subject.hint") : null });
   const format = field(t("export.format"), { value: from?.format ?? FORMATS[0], options: FORMATS.map((each) => [each, formatName(each)]) });
   const schema = field(t("schemas.schema"), { type: "textarea", rows: "12", required: true, value: from === null ? "" : schemaText(from) });
   const known = (from?.references ?? []).map(([used, each]) => `${used}=${each.subject}/${each.version}`);
   const references = field(t("schemas.references"), { type: "textarea", rows: "1", class: "brief", value: known.join("\n"), hint: t("register.references.hint") });
-  openDialog({ title: t("register.action"), wide: true, body: [h("div.fields", {}, subject, format), schema, references], actions: [{ label: t("register.run"), kind: "primary", run: async () => {
+  const base = from && h("p.small.muted", {}, t("register.based_on", { version: from.versions[0].version }));
+  openDialog({ title: t("register.action"), wide: true, body: [h("div.fields", {}, subject, format), base, schema, references], actions: [{ label: t("register.run"), kind: "primary", run: async () => {
     const chosen = from === null ? filled(subject) : name;
-    const { id, version } = await post("/schemas", { subject: chosen, format: format.input.value, schema: schema.input.value, references: referencesIn(references.input.value) });
+    const { id, version } = await post("/schemas", {
+      subject: chosen, format: format.input.value, schema: schema.input.value, references: referencesIn(references.input.value),
+      based_on: from && { id: from.id, version: from.versions[0].version },
+    }).catch((error) => {
+      throw error.code === "SUBJECT_CHANGED" ? new Error(t("register.changed", { subject: chosen, version: from.versions[0].version })) : error;
+    });
     say(t("register.done", { subject: chosen, version, id }));
     // WRITE on a subject does not include READ, which its page needs.
     if (await get("/schemas/version", { subject: chosen, version }).then(() => false, isDenied)) reopen();

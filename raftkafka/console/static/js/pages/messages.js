@@ -1,6 +1,6 @@
 // The messages of any topic. Without a topic in its address, the page shows the busiest one.
 
-import { button, head } from "../components/parts.js";
+import { button, filled, head } from "../components/parts.js";
 import { get, segment } from "../api.js";
 import { h, put } from "../dom.js";
 import { allTopics } from "./topics.js";
@@ -16,22 +16,20 @@ export async function open({ root, query, signal, title }) {
   const { form } = browser;
   const write = button(t("produce.action"), async () => {
     try {
-      const topic = await get(`/topics/${segment(form.topic())}`, {}, signal);
+      const topic = await get(`/topics/${segment(filled(form.topic))}`, {}, signal);
       produce(topic.name, topic.partitions.length, browser.refresh, browser.rowsOf(topic.name));
     } catch (error) {
       browser.fail(error);
     }
   }, { kind: "primary", "data-key": "n" });
   put(root, head(t("nav.messages"), { actions: [write] }), h("section.card", { "aria-label": t("nav.messages") }, browser.element));
-  allTopics({ internal: true }, signal).then(({ topics }) => form.offer(topics.map(({ name }) => name)), () => {});
   if (query.topic) {
     await browser.refresh();
     return;
   }
   busiest(signal).then((name) => {
-    if (name === null || signal.aborted || form.topic() !== "") return;
-    form.choose(name);
-    form.remember();
+    if (name === null || signal.aborted || form.topic.input.value !== "") return;
+    form.topic.input.value = name;
     browser.refresh();
   }, browser.fail);
 }
