@@ -103,7 +103,7 @@ def topic_partition(text: str, hint: str) -> tuple[str, int]:
 
 
 def warn_of_principal(user: str) -> None:
-    """Warn if a user name looks like a principal. It is still a valid name."""
+    """Warn if a user name looks like a principal. The brokers refuse only the exact form `User:NAME`."""
     kind, colon, name = user.partition(":")
-    if colon and kind.strip().lower() in ("user", "group"):
+    if colon and kind != "User" and kind.strip().lower() in ("user", "group"):
         say(f"this applies only to a user who logs in as {user!r}, not as {name!r}")

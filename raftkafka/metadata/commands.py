@@ -10,7 +10,7 @@ stale command yields an error.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Annotated
 
 from raftkafka.metadata.command_types import command_type
@@ -519,6 +519,12 @@ Command = (
     | ChangeKafkaNodes
     | ZnodeCommand
 )
+
+
+def effects_of(commands: Iterable[Command]) -> Iterator[Command]:
+    """These commands, with each change of Kafka's znodes replaced by the commands that it implies."""
+    for each in commands:
+        yield from each.effects if isinstance(each, ChangeKafkaNodes) else (each,)
 
 
 def level_of(command: Command | type[Command]) -> int:

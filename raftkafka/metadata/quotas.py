@@ -23,6 +23,8 @@ PRODUCER_BYTE_RATE: Final = "producer_byte_rate"
 CONSUMER_BYTE_RATE: Final = "consumer_byte_rate"
 REQUEST_PERCENTAGE: Final = "request_percentage"
 """A percentage of the event loop's time; 100 is one full core."""
+REQUEST_PERCENTAGE_MIN: Final = 0.1
+"""This is 1 ms of work per second. Below it, the requests of one command are throttled for longer than its timeout."""
 CONTROLLER_MUTATION_RATE: Final = "controller_mutation_rate"
 """Partitions per second that a client may create or delete, in the whole cluster."""
 
@@ -31,6 +33,8 @@ KEYS: Final = (*_BYTE_RATES, REQUEST_PERCENTAGE, CONTROLLER_MUTATION_RATE)
 NAME_CHARS_MAX: Final = 255
 ENTITIES_MAX: Final = 10_000
 """Maximum entities with quotas in the cluster."""
+
+Quotas = Mapping[QuotaEntity, Mapping[str, float]]
 
 
 class QuotaOf(NamedTuple):
@@ -85,7 +89,7 @@ def alter(draft: Draft, _: RaftIndex, command: AlterClientQuotas) -> ErrorCode:
     return ErrorCode.NONE
 
 
-def quota_of(quotas: Mapping[QuotaEntity, Mapping[str, float]], key: str, user: str, client_id: str) -> QuotaOf | None:
+def quota_of(quotas: Quotas, key: str, user: str, client_id: str) -> QuotaOf | None:
     """The quota `key` that applies to this client under any spelling of its user, or None."""
     for equals in zip(*[_candidates(each, client_id) for each in spellings_of(user)], strict=True):
         for entity, shares in equals:
@@ -93,6 +97,18 @@ def quota_of(quotas: Mapping[QuotaEntity, Mapping[str, float]], key: str, user: 
             if rate is not None:
                 return QuotaOf(rate, shares)
     return None
+
+
+def is_starved(quotas: Quotas, user: str, client_id: str) -> bool:
+    """Whether the client gets so little time that it is locked out."""
+    quota = quota_of(quotas, REQUEST_PERCENTAGE, user, client_id)
+    return quota is not None and quota.rate < REQUEST_PERCENTAGE_MIN
+
+
+def is_raised(before: Quotas, after: Quotas, user: str, client_id: str) -> bool:
+    """Whether one of the client's quotas is higher or gone."""
+    pairs = [(quota_of(before, key, user, client_id), quota_of(after, key, user, client_id)) for key in KEYS]
+    return any(old is not None and (new is None or new.rate > old.rate) for old, new in pairs)
 
 
 def _candidates(user: str, client_id: str) -> Iterator[tuple[QuotaEntity, QuotaEntity]]:

@@ -70,22 +70,3 @@ def why_not_together(configs: Mapping[str, str]) -> str | None:
             "no record could be compacted in time"
         )
     return None
-
-
-def why_not_for_schemas(configs: Mapping[str, str | None]) -> str | None:
-    """Why one of these valid values would make `_schemas` lose or refuse schemas. None stands for the default."""
-    # A registry that has been away for an hour must still find the tombstones, and the largest schema must fit.
-    least = {"delete.retention.ms": 7_200_000, "max.message.bytes": 1_000_000, "segment.bytes": 1_000_000}
-    for key, value in configs.items():
-        if key == "cleanup.policy" and value != "compact":
-            return f"{key} must be compact"
-        if key in ("unclean.leader.election.enable", "errors.deadletterqueue.group.enable") and value == "true":
-            return f"{key} must be false"
-        if key in least and value is not None and int(value) < least[key]:
-            return f"{key} must be at least {least[key]}"
-    return None
-
-
-def kept_for_schemas(why: str) -> ApiError:
-    text = f"Topic '_schemas' holds the schema registry, so {why}. Change schemas with rk schema or the registry's API"
-    return ApiError(ErrorCode.POLICY_VIOLATION, f"{text}, or first remove schema.registry.listener from all nodes.")

@@ -14,6 +14,7 @@ from raftkafka.model.ids import NO_NODE, NodeId, TopicId
 from raftkafka.model.refused_batches import RefusedBatches
 
 ANONYMOUS: Final = "ANONYMOUS"
+ADMIN_CLIENT_ID: Final = "rk-admin"
 CONSOLE_CLIENT_ID: Final = "raftkafka-console"
 NATIVE_SOFTWARE: Final = ("raftkafka", "")
 

@@ -66,6 +66,7 @@ EVERYBODY: Final = "User:*"
 CLUSTER_NAME: Final = "kafka-cluster"
 """The only resource of type CLUSTER."""
 USER_PREFIX: Final = "User:"
+LOCKOUT: Final = "This would lock out the last administrator"
 
 _OPERATIONS: Final = {
     AclResourceType.TOPIC: "READ WRITE CREATE DELETE ALTER DESCRIBE DESCRIBE_CONFIGS ALTER_CONFIGS",
@@ -183,3 +184,8 @@ def changed_users(
     replaced = [key for key, new in after.items() if get(key) is not new]
     changed = [key.user for key in replaced if get(key) != after[key]]
     return frozenset(changed + [key.user for key in before if key not in after])
+
+
+def is_lockout(error_message: str | None) -> bool:
+    """Whether this is the refusal that `allows_lockout` in a request overrides."""
+    return error_message is not None and error_message.startswith(LOCKOUT)

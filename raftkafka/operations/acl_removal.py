@@ -7,12 +7,9 @@ from dataclasses import asdict, replace
 from typing import Final
 
 from raftkafka.model.rights import ANY_NAME, EVERYBODY, AclBinding, AclFilter, AclOperation, AclPermission, PatternType
-from raftkafka.security.acls import Caller, Rights
+from raftkafka.security.acls import STRANGER, Rights
 
 OPEN_SETTING: Final = "allow.everyone.if.no.acl.found"
-
-STRANGER: Final = Caller(principal="User:\0", host="\0")
-"""A client that no ACL names."""
 
 _IMPLIED = (AclOperation.DESCRIBE, AclOperation.DESCRIBE_CONFIGS)
 

@@ -6,6 +6,8 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
 
+from raftkafka.model.context import ADMIN_CLIENT_ID
+
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
 
@@ -18,7 +20,7 @@ def new_client(servers: str, timeout_ms: int, **options: Any) -> Admin:
 
     return Admin(
         servers,
-        client_id="rk-admin",
+        client_id=ADMIN_CLIENT_ID,
         default_api_timeout_ms=timeout_ms,
         connect_timeout_ms=min(timeout_ms, CONNECT_TIMEOUT_MS_MAX),
         **options,
@@ -30,7 +32,9 @@ def client_as_node(server_properties: str, timeout_ms: int, *, among: str | None
     from raftkafka.operations.as_node import as_node
 
     servers, connect = as_node(server_properties, among=among)
-    return servers, new_client(servers, timeout_ms, connect=connect)
+    client = new_client(servers, timeout_ms, connect=connect)
+    client.allows_lockout = True  # no change ends a login with the cluster secret
+    return servers, client
 
 
 @asynccontextmanager

@@ -42,6 +42,10 @@ class Caller:
     aliases: tuple[str, ...] = ()
 
 
+STRANGER: Final = Caller(principal="User:\0", host="\0")
+"""A client that no ACL names."""
+
+
 @frozen
 class Grants:
     """Pairs of pattern type and name. Under the same ACLs, callers with equal grants may use the same resources."""

@@ -57,7 +57,7 @@ async def leave_hanging(
 
     await open_transaction(cluster, "lost", topic, timeout_ms=timeout_ms, written_ms_ago=written_ms_ago)
     async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
-        await admin.delete_topics([TRANSACTIONS_TOPIC])
+        await admin.delete_topics([TRANSACTIONS_TOPIC], allow_internal=True)
 
         async def is_forgotten() -> bool:
             return not await admin.list_transactions()

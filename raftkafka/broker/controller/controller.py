@@ -5,7 +5,7 @@ The controller is the node that leads Raft. It knows no feature: `node/parts/con
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Protocol, cast
 
@@ -36,13 +36,21 @@ class Guard(Protocol):
 
 
 class Protection(Protocol):
-    """Refuses the changes that would harm an internal topic, whatever the caller's rights."""
+    """Refuses the changes that would harm the cluster's own state, whatever the caller's rights."""
+
+    applies_before_forwarding: bool
+    """Whether this node knows something that the controller may not, and so checks a request before it forwards it."""
 
     def concerns(self, image: Image, request: Request) -> bool:
-        """Whether the request names the topic. May pause."""
+        """Whether the request needs a closer look. May pause."""
 
     def without_harm(
-        self, image: Image, decide: Callable[[Image, Any], Decision], proceed: Callable[[Any], Any], request: Any
+        self,
+        caller: RequestContext | None,
+        image: Image,
+        decide: Callable[[Image, Any], Decision],
+        proceed: Callable[[Any], Any],
+        request: Any,
     ) -> Any:
         """What `proceed` returns for the harmless rows, with the refusals added. Raises ApiError."""
 
@@ -60,14 +68,14 @@ class Controller:
         queue: ControllerQueue,
         store: MetadataStore,
         guard: Guard | None,
-        protection: Protection | None,
+        protections: Sequence[Protection],
         migration: Routes,
     ) -> None:
         self.guard = guard
         self.leadership = leadership
         self.submit = queue.submit
         self._store = store
-        self._protection = protection
+        self._protections = protections
         self._migration = migration
         self._routes: dict[type[Request], Route] = {}
 
@@ -137,8 +145,9 @@ class Controller:
         return self._guarded(caller, self._store.image, request, proceed)
 
     def protects(self, request: Request) -> bool:
-        """Whether the request names a topic that this node protects. May pause."""
-        return self._protection is not None and self._protection.concerns(self._store.image, request)
+        """Whether this node must check the request before it forwards it. May pause."""
+        image = self._store.image
+        return any(each.applies_before_forwarding and each.concerns(image, request) for each in self._protections)
 
     async def _submit_permitted_rows(
         self, caller: RequestContext | None, request: Request, metered: MeteredClient | None = None
@@ -165,8 +174,9 @@ class Controller:
     def _guarded(
         self, caller: RequestContext | None, image: Image, request: Request, proceed: Callable[[Any], Any]
     ) -> Any:
-        if self._protection is not None and self._protection.concerns(image, request):
-            proceed = partial(self._protection.without_harm, image, self._decide, proceed)
+        for each in self._protections:
+            if each.concerns(image, request):
+                proceed = partial(each.without_harm, caller, image, self._decide, proceed)
         if caller is None or self.guard is None:
             return proceed(request)
         return self.guard(caller, image, request, proceed)

@@ -92,7 +92,6 @@ class ControllerChannel:
             await in_slices(_check_forwardable, request)
         send = partial(self._send, leader, timeout_s=timeout_s, purpose=purpose)
         if caller is not None and await in_slices(self._controller.protects, request):
-            # The controller may run no schema registry.
             return await self._checked_here(caller, request, partial(self._forward, caller, metered, send))
         return await self._forward(caller, metered, send, request)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from raftkafka.metadata.links import Mirror, read_only
-from raftkafka.metadata.topic_configs import kept_for_schemas
+from raftkafka.metadata.protected_topics import refusal_for
 from raftkafka.model.api.links import MirrorState
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TimestampMs
@@ -16,7 +16,7 @@ def write_refusal(topic: str, mirror: Mirror | None, has_registry: bool = False)
     """The error for a client's write, if any. During a promotion or a restore, it is one that clients retry."""
     if mirror is None:
         if has_registry and topic == SCHEMAS_TOPIC:
-            return kept_for_schemas("clients cannot write or delete its records")
+            return refusal_for(topic, "clients cannot write or delete its records")
         if topic not in INTERNAL_TOPICS:
             return None
         # Only the coordinator may write here, because its state must match the log.

@@ -170,11 +170,16 @@ class Admin(
         return (await self.create_topics([topic]))[0]
 
     async def delete_topics(
-        self, names: Iterable[str | TopicMetadata], *, retry_on_quota_violation: bool = True
+        self,
+        names: Iterable[str | TopicMetadata],
+        *,
+        retry_on_quota_violation: bool = True,
+        allow_internal: bool = False,
     ) -> list[DeletedTopic]:
         """Delete topics. A quota applies as in `create_topics`.
 
         A result of `describe_topics` is deleted by its id, so a newer topic of the same name stays (UNKNOWN_TOPIC_ID).
+        `__consumer_offsets` and `__transaction_state` need `allow_internal`, because all offsets or transactions go with them.
 
         Raises:
             ApiError: for the first refused topic; the others may have been deleted.
@@ -183,7 +188,7 @@ class Admin(
         from raftkafka.model.api.topics import DeleteTopics, TopicToDelete
 
         rows = [TopicToDelete(name=it) if isinstance(it, str) else TopicToDelete(topic_id=it.topic_id) for it in names]
-        request = DeleteTopics(topics=tuple(rows), timeout_ms=self._timeout_ms)
+        request = DeleteTopics(topics=tuple(rows), timeout_ms=self._timeout_ms, allows_internal=allow_internal)
         return await change_topics(self._router, request, retry_on_quota_violation=retry_on_quota_violation)
 
     async def create_partitions(
@@ -269,11 +274,11 @@ class Admin(
 
         Raises ApiError: INVALID_REQUEST for the first refused entity; the others may have changed.
         """
-        from raftkafka.client.admin import quotas
         from raftkafka.model.api.quotas import AlterClientQuotas
 
         request = AlterClientQuotas(entries=tuple(entries), validate_only=validate_only, timeout_ms=self._timeout_ms)
-        quotas.check_altered(await self._change(request, quotas.first_error))
+        for each in await self._change_access(request, lambda it: it.entries):
+            check(each.error_code, each.error_message)
 
     async def delete_records(
         self, targets: Mapping[TopicPartition, int], *, topic: TopicMetadata | None = None

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
 
 from raftkafka.client.admin.refusals import check
 from raftkafka.model.api import Request, Response
@@ -17,6 +18,9 @@ if TYPE_CHECKING:
 
 class SecurityAdministration(ABC):
     """The `Admin` methods for users and access control lists."""
+
+    allows_lockout = False
+    """Whether this client's changes of users, ACLs and quotas may lock out the cluster's last administrator."""
 
     @property
     @abstractmethod
@@ -31,6 +35,18 @@ class SecurityAdministration(ABC):
     async def _change[Reply: Response](
         self, request: Request[Reply], error_of: Callable[[Reply], ErrorCode]
     ) -> Reply: ...
+
+    async def _change_access[Reply: Response](
+        self, request: Request[Reply], rows_of: Callable[[Reply], Sequence[Any]]
+    ) -> Sequence[Any]:
+        """The rows of the response. `allows_lockout` is sent only after a refusal, because older brokers cannot read it."""
+        from raftkafka.model.rights import is_lockout
+
+        rows = rows_of(await self._change(request, lambda it: _first(rows_of(it))))
+        if self.allows_lockout and rows and is_lockout(rows[0].error_message):
+            insisting = replace(request, allows_lockout=True)  # type: ignore[type-var]
+            return rows_of(await self._change(insisting, lambda it: _first(rows_of(it))))
+        return rows
 
     # Access control lists
 
@@ -48,7 +64,7 @@ class SecurityAdministration(ABC):
         from raftkafka.model.api.acls import CreateAcls
 
         request = CreateAcls(creations=tuple(acls), timeout_ms=self._timeout_ms)
-        for each in (await self._change(request, lambda it: _first(it.results))).results:
+        for each in await self._change_access(request, lambda it: it.results):
             check(each.error_code, each.error_message)
 
     async def delete_acls(self, filters: Iterable[AclFilter]) -> list[AclBinding]:
@@ -56,10 +72,10 @@ class SecurityAdministration(ABC):
         from raftkafka.model.api.acls import DeleteAcls
 
         request = DeleteAcls(filters=tuple(filters), timeout_ms=self._timeout_ms)
-        response = await self._change(request, lambda it: _first(it.filter_results))
-        for each in response.filter_results:
+        results = await self._change_access(request, lambda it: it.filter_results)
+        for each in results:
             check(each.error_code, each.error_message)
-        return list(dict.fromkeys([acl for each in response.filter_results for acl in each.matching_acls]))
+        return list(dict.fromkeys([acl for each in results for acl in each.matching_acls]))
 
     # Users
 
@@ -81,8 +97,7 @@ class SecurityAdministration(ABC):
         request = AlterUserScramCredentials(
             deletions=tuple(deletions), upsertions=tuple(upsertions), timeout_ms=self._timeout_ms
         )
-        response = await self._change(request, lambda it: _first(it.results))
-        for each in response.results:
+        for each in await self._change_access(request, lambda it: it.results):
             check(each.error_code, each.error_message)
 
     async def set_password(
@@ -101,7 +116,10 @@ class SecurityAdministration(ABC):
         )
 
     async def delete_user(self, user: str) -> None:
-        """Delete the user's password credentials. Raises ApiError: RESOURCE_NOT_FOUND."""
+        """Delete the user's password credentials. Its ACLs and quotas stay.
+
+        Raises ApiError: RESOURCE_NOT_FOUND, or POLICY_VIOLATION for the last administrator.
+        """
         from raftkafka.model.api.scram import ScramDeletion
 
         [found] = await self.describe_user_scram_credentials([user])

@@ -32,6 +32,7 @@ from raftkafka.model import dead_letters as header_names
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.backoff import Backoff
+from raftkafka.model.dead_letters import TAKES_CONFIG, takes_letters, why_not_allowed
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, GroupId, NodeId, PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.slices import pause, sliced, sliced_sparsely
@@ -43,7 +44,6 @@ from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.layout import RecordFields
 from raftkafka.settings.values import ShareGroupSettings
 
-TOPIC_CONFIG: Final = "errors.deadletterqueue.group.enable"
 PURPOSE: Final = "dead letters"
 DEAD_LETTERS_MAX: Final = 500
 STEP_BYTES: Final = 256 << 10
@@ -178,18 +178,18 @@ class DeadLetters:
     async def _topic(self, name: str) -> Topic:
         """No user's ACLs apply to the broker's write, so the prefix and the topic's config are the only guards."""
         settings = self._broker_settings()
-        if not name.startswith(prefix := settings.dead_letter_prefix):
-            raise _obstacle(f"the name {name} does not begin with {prefix} (errors.deadletterqueue.topic.name.prefix)")
+        if why := why_not_allowed(name, None, prefix=settings.dead_letter_prefix):
+            raise _obstacle(why)
         if name not in self._store.image.topic_ids and settings.creates_dead_letter_topics:
-            request = CreateTopics(topics=(NewTopic(name=name, configs=((TOPIC_CONFIG, "true"),)),))
+            request = CreateTopics(topics=(NewTopic(name=name, configs=((TAKES_CONFIG, "true"),)),))
             response = await self._channel.ask(request, timeout_s=CREATE_TIMEOUT_S, purpose="forward")
             (created,) = response.topics
             if created.error_code not in (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS):
                 raise _obstacle(f"{name} cannot be created: {created.error_message or created.error_code.name}")
         if (topic := self._store.image.topic_by_name(name)) is None:
             raise _obstacle(f"the topic {name} does not exist")
-        if not _takes_dead_letters(topic):
-            raise _obstacle(f"the topic {name} lacks the config {TOPIC_CONFIG}=true")
+        if why := why_not_allowed(name, topic.configs, prefix=settings.dead_letter_prefix):
+            raise _obstacle(why)
         return topic
 
     async def _send(self, topic: Topic, index: PartitionIndex, dead_letters: Sequence[_DeadLetter]) -> None:
@@ -241,11 +241,7 @@ class DeadLetters:
 def keeps_redrive_progress(image: Image, group_id: GroupId, topic_id: TopicId) -> bool:
     """Whether the group's offsets in this topic only say how far `rk group redrive` has come."""
     topic = image.topics.get(topic_id)
-    return group_id.endswith(".redrive") and topic is not None and _takes_dead_letters(topic)
-
-
-def _takes_dead_letters(topic: Topic) -> bool:
-    return topic.configs.get(TOPIC_CONFIG, "").strip().lower() == "true"
+    return group_id.endswith(".redrive") and topic is not None and takes_letters(topic.configs)
 
 
 def _obstacle(why: str) -> ApiError:

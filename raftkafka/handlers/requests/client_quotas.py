@@ -29,7 +29,7 @@ CLIENTS_MAX: Final = 10_000
 """Maximum number of tracked rates; the least recently used is evicted. Clients choose their ids, so this needs a bound."""
 
 THROTTLE_MAX_S: Final = 600.0
-"""Limits how long a connection stays throttled after a mistakenly low quota is corrected."""
+"""Limits how long one request can throttle its connection. A raised quota ends the wait at once."""
 
 
 class ByteRate:

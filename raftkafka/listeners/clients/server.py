@@ -129,6 +129,11 @@ class BrokerServer:
         for connection in self._socket:
             connection.end_deleted_login(users)
 
+    def lift_throttles(self, has_higher_quota: Callable[[RequestContext], bool]) -> None:
+        """End the waits that an earlier quota has caused."""
+        for connection in self._socket:
+            connection.lift_throttle(has_higher_quota)
+
     @property
     def port(self) -> int:
         """The bound port, even if the listener asked for port 0."""

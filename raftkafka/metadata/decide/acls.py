@@ -14,6 +14,7 @@ from raftkafka.metadata.image import Image
 from raftkafka.metadata.links import cluster_of
 from raftkafka.metadata.origins import copies_of, founded_ms, inheritances, inherited_acls
 from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
+from raftkafka.metadata.user_names import why_misleading_principal
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api import acls as api
 from raftkafka.model.errors import ErrorCode
@@ -29,6 +30,8 @@ def decide_create_acls(image: Image, request: api.CreateAcls) -> Decision:
     created: dict[AclBinding, None] = {}
     for acl in sliced(request.creations):
         wrong = why_not_acl(acl) or why_idle(acl)
+        if wrong is None and acl not in image.acls:
+            wrong = why_misleading_principal(acl.principal)
         if len(request.creations) > CREATIONS_MAX:
             wrong = f"One request may create at most {CREATIONS_MAX} ACLs."
         if wrong is not None:

@@ -25,6 +25,7 @@ from raftkafka.metadata.placement import RandomSource
 from raftkafka.metadata.quotas import KEYS as QUOTA_KEYS
 from raftkafka.metadata.quotas import why_not_entity, why_not_value
 from raftkafka.metadata.topic_configs import spelled
+from raftkafka.metadata.user_names import why_misleading_entity
 from raftkafka.metadata.znodes import formats, permissions, view
 from raftkafka.metadata.znodes.apply import NOWHERE, as_zookeepers
 from raftkafka.metadata.znodes.commands import ChangeZnodes
@@ -285,7 +286,7 @@ def _quotas(image: Image, operation: Create | Delete | SetData) -> _Meaning | No
     changes.update({key: value for key, value in wanted.items() if before.get(key) != value})
     if not changes:
         return None
-    _check_configs(why_not_entity(entity))
+    _check_configs(why_not_entity(entity) or why_misleading_entity(image, entity))
     return _Meaning(
         effects=(commands.AlterClientQuotas(user=entity.user, client_id=entity.client_id, quotas=changes),), stored=True
     )

@@ -17,6 +17,7 @@ from raftkafka.metadata.ip_rates import ADDRESSES_MAX, EVERY_ADDRESS, KEY, why_n
 from raftkafka.metadata.links import cluster_of
 from raftkafka.metadata.origins import copies_of, founded_ms, inherited_quotas
 from raftkafka.metadata.quotas import ENTITIES_MAX, KEYS, NAME_CHARS_MAX, why_not_entity, why_not_value
+from raftkafka.metadata.user_names import why_misleading_entity
 from raftkafka.model.api import quotas as api
 from raftkafka.model.encoding.shape import STRING_MAX_CHARS
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -57,6 +58,8 @@ def decide_alter_quotas(image: Image, request: api.AlterClientQuotas) -> Decisio
                 raise ApiError(ErrorCode.INVALID_REQUEST, "Each entity must appear at most once.")
             seen.add(entity)
             if any(value is not None for value in command.quotas.values()):
+                if why := why_misleading_entity(image, entity):
+                    raise ApiError(ErrorCode.INVALID_REQUEST, why)
                 known += entity not in image.client_quotas
             if known > ENTITIES_MAX:
                 raise ApiError(

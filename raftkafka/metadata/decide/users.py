@@ -11,6 +11,7 @@ from raftkafka.metadata.commands import SetScramCredential
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.rights import CREDENTIALS_MAX, NAME_CHARS_MAX
+from raftkafka.metadata.user_names import has_password, why_misleading
 from raftkafka.model.api import scram as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import ITERATIONS_MAX, ITERATIONS_MIN, CredentialKey, ScramCredential, ScramMechanism
@@ -61,6 +62,8 @@ def _check(image: Image, change: api.ScramDeletion | api.ScramUpsertion) -> None
         if not known:
             raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, "Attempt to delete a user credential that does not exist")
         return
+    if not has_password(image, change.name) and (why := why_misleading(change.name)):
+        raise ApiError(ErrorCode.UNACCEPTABLE_CREDENTIAL, why)
     if change.iterations < ITERATIONS_MIN:
         raise ApiError(ErrorCode.UNACCEPTABLE_CREDENTIAL, "Too few iterations")
     if change.iterations > ITERATIONS_MAX:

@@ -6,7 +6,7 @@ from typing import Annotated, ClassVar
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.facts import Effect, Facts, Rows, SentBy, ServedBy
-from raftkafka.model.encoding.fields import KAFKA_ONLY
+from raftkafka.model.encoding.fields import KAFKA_ONLY, LAST_UNLESS_DEFAULT
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.rights import AclBinding, AclFilter
@@ -48,6 +48,7 @@ class CreateAcls(Request["CreateAclsResponse"]):
 
     creations: tuple[AclBinding, ...]
     timeout_ms: int = 30_000
+    allows_lockout: Annotated[bool, LAST_UNLESS_DEFAULT] = False
 
 
 @frozen
@@ -76,6 +77,7 @@ class DeleteAcls(Request["DeleteAclsResponse"]):
 
     filters: tuple[AclFilter, ...]
     timeout_ms: int = 30_000
+    allows_lockout: Annotated[bool, LAST_UNLESS_DEFAULT] = False
 
 
 @frozen

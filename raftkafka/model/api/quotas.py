@@ -8,7 +8,7 @@ from typing import Annotated, ClassVar, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.facts import Effect, Facts, Rows, SentBy, ServedBy
-from raftkafka.model.encoding.fields import KAFKA_ONLY, Int8
+from raftkafka.model.encoding.fields import KAFKA_ONLY, LAST_UNLESS_DEFAULT, Int8
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 
@@ -75,6 +75,7 @@ class AlterClientQuotas(Request["AlterClientQuotasResponse"]):
     entries: tuple[QuotaAlteration, ...]
     validate_only: bool = False
     timeout_ms: int = 30_000
+    allows_lockout: Annotated[bool, LAST_UNLESS_DEFAULT] = False
 
 
 @frozen

@@ -11,7 +11,7 @@ from typing import Annotated, ClassVar
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.facts import Effect, Facts, Rows, SentBy, ServedBy
 from raftkafka.model.api.refusals import refused_rows
-from raftkafka.model.encoding.fields import Int8, Int32
+from raftkafka.model.encoding.fields import LAST_UNLESS_DEFAULT, Int8, Int32
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 
@@ -82,6 +82,7 @@ class AlterUserScramCredentials(Request["AlterUserScramCredentialsResponse"]):
     deletions: tuple[ScramDeletion, ...] = ()
     upsertions: tuple[ScramUpsertion, ...] = ()
     timeout_ms: int = 30_000
+    allows_lockout: Annotated[bool, LAST_UNLESS_DEFAULT] = False
 
     def refusal(
         self, code: ErrorCode, message: str | None = None, *, in_every_row: bool = False

@@ -7,7 +7,7 @@ from typing import Annotated, ClassVar
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.configs import DescribedConfig
 from raftkafka.model.api.facts import BY_TOPIC, Effect, Facts, SentBy, ServedBy
-from raftkafka.model.encoding.fields import KAFKA_ONLY, AnyNode, AnyPartition, Int32, OrNone
+from raftkafka.model.encoding.fields import KAFKA_ONLY, LAST_UNLESS_DEFAULT, AnyNode, AnyPartition, Int32, OrNone
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_TOPIC_ID, TopicId
@@ -72,6 +72,7 @@ class DeleteTopics(Request["DeleteTopicsResponse"]):
 
     topics: tuple[TopicToDelete, ...]
     timeout_ms: int = 30_000
+    allows_internal: Annotated[bool, LAST_UNLESS_DEFAULT] = False
 
 
 @frozen

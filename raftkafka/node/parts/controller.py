@@ -14,14 +14,15 @@ from raftkafka.broker.controller.heartbeats import Heartbeats
 from raftkafka.broker.controller.initialization import Initialization
 from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.leadership import Leadership
+from raftkafka.broker.controller.lockout_guard import LockoutProtection
 from raftkafka.broker.controller.migration import Migration
 from raftkafka.broker.controller.plain_changes import PlainChanges
 from raftkafka.broker.controller.queue import ControllerQueue
 from raftkafka.broker.controller.replica_mover import Mover
 from raftkafka.broker.controller.returning_voters import ReturningVoters
-from raftkafka.broker.controller.schemas_guard import SchemasProtection
 from raftkafka.broker.controller.successors import Successors
 from raftkafka.broker.controller.topic_changes import TopicChanges
+from raftkafka.broker.controller.topics_guard import TopicsProtection
 from raftkafka.broker.controller.voter_changes import VoterChanges
 from raftkafka.broker.controller.zookeeper import ZooKeeperChanges
 from raftkafka.broker.metadata_store import MetadataStore
@@ -55,7 +56,7 @@ def build_controller(
     own = settings.controller
     submit = queue.submit
     leadership = Leadership(settings=own, consensus=consensus, queue=queue, store=store)
-    protection = None if settings.schema_registry_listener is None else SchemasProtection()
+    has_registry = settings.schema_registry_listener is not None
     session_s = own.broker_session_timeout_ms / 1000
     migration = Migration(consensus=consensus, store=store, submit=submit, step_down=step_down, session_s=session_s)
     controller = Controller(
@@ -63,7 +64,7 @@ def build_controller(
         queue=queue,
         store=store,
         guard=guard,
-        protection=protection,
+        protections=(TopicsProtection(has_registry=has_registry), LockoutProtection(settings)),
         migration=migration.routes(),
     )
 

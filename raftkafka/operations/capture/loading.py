@@ -21,7 +21,8 @@ from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.connection.security import SecurityOptions
 from raftkafka.client.types import OffsetAndMetadata, TopicPartition
-from raftkafka.metadata.topic_configs import why_invalid, why_not_for_schemas
+from raftkafka.metadata.protected_topics import why_not_for_state
+from raftkafka.metadata.topic_configs import why_invalid
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.offsets import LATEST
@@ -92,7 +93,7 @@ def loaded_configs(topic: CapturedTopic) -> dict[str, str]:
         key: value for key, value in topic.configs.items() if key not in _NOT_LOADED and why_invalid(key, value) is None
     }
     if topic.name == SCHEMAS_TOPIC:  # a cluster with a schema registry refuses other values
-        configs = {key: it for key, it in configs.items() if not why_not_for_schemas({key: it})}
+        configs = {key: it for key, it in configs.items() if not why_not_for_state({key: it})}
         configs["cleanup.policy"] = "compact"
     configs |= _NO_RETENTION
     if "compact" in configs.setdefault("cleanup.policy", "delete"):

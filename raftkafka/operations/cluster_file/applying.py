@@ -78,6 +78,7 @@ async def apply_contents(wanted: Contents, options: Options, admin: Admin, opera
         elif await _may_proceed(admin, changes := plan.in_order(), state.asked, options, report):
             if stored is not None:
                 await store_prefixes(admin, wanted, stored)
+            admin.allows_lockout |= Guard.LOCKOUT in options.allowed
             await _make(admin, changes, state.asked, report)
     finally:
         report.end()

@@ -7,6 +7,7 @@ import json
 import logging
 import os
 from collections.abc import Collection, Mapping
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -16,7 +17,7 @@ from raftkafka.model.api.scram import AlterUserScramCredentials, ScramDeletion
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode, StorageError
 from raftkafka.model.escaping import shell_command
-from raftkafka.model.rights import ITERATIONS_MIN, CredentialKey, ScramMechanism
+from raftkafka.model.rights import ITERATIONS_MIN, CredentialKey, ScramMechanism, is_lockout
 from raftkafka.node.lifecycle import Node
 from raftkafka.node.main import configure_logging, refuse, run_settings
 from raftkafka.operations.container import configuration
@@ -111,7 +112,9 @@ async def _alter_user(
 ) -> None:
     while True:
         [result] = (await _ask(node, request)).results
-        if result.error_code not in _TRANSIENT:
+        if is_lockout(result.error_message):
+            request = replace(request, allows_lockout=True)  # the variables can bring the user back
+        elif result.error_code not in _TRANSIENT:
             break
         await asyncio.sleep(_RETRY_S)
     if result.error_code not in (ErrorCode.NONE, accepted):

@@ -10,13 +10,14 @@ import pytest
 import pytest_asyncio
 
 from raftkafka.client import Admin
-from raftkafka.model.rights import AclOperation, AclResourceType, PatternType
+from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOperation
+from raftkafka.model.rights import AclFilter, AclOperation, AclResourceType, PatternType
 from raftkafka.schemas.client import RegistryClient
 from tests.support import registries
 from tests.support.clusters import Cluster
 from tests.support.console.browser import Visitor
 from tests.support.nodes.fixtures import assert_no_traceback
-from tests.support.nodes.security import PASSWORD, SECURE, SUPER
+from tests.support.nodes.security import PASSWORD, SECURE, SUPER, everything
 
 if TYPE_CHECKING:
     from playwright.async_api import Browser
@@ -150,3 +151,65 @@ async def test_a_user_sees_only_the_subjects_that_an_administrator_has_allowed(s
     assert await page.locator(".payload").inner_text() == '"string"'
     await secured.open("/schemas/salaries-value")
     assert "a permission on the subject" in await page.locator(".problem.denied").inner_text()
+
+
+async def test_the_forms_make_no_look_alike_and_name_what_a_user_leaves(secured: Visitor) -> None:
+    secured.expected_statuses = {400, 401, 409}
+    page, cluster = secured.page, secured.cluster
+    assert cluster.security is not None
+    dialog = page.get_by_role("dialog")
+    async with cluster.security.admin() as admin:
+        await admin.set_password("rita", "the leaked one")
+        await admin.create_acls([each for number in range(60) for each in everything(f"user-{number}")])
+        slow = QuotaOperation(key="request_percentage", value=0.0004)
+        await admin.alter_client_quotas(
+            [QuotaAlteration(entity=(QuotaEntityPart(entity_type="user", entity_name="rita"),), operations=(slow,))]
+        )
+        await page.goto(f"{secured.url}#/rights")
+        await log_in(secured, SUPER, PASSWORD)
+        await secured.says("of 120")
+
+        await secured.button("Add an ACL").click()
+        await secured.fill("User", " User:rita ")
+        await secured.fill("Name", "orders ")
+        for kind, name in (("CLUSTER", "kafka-cluster"), ("TOPIC", "orders ")):
+            await page.get_by_label("Resource", exact=True).select_option(kind)
+            assert await page.get_by_label("Name", exact=True).input_value() == name
+        await secured.dialog_button("Add").click()
+        await secured.says("of 121")
+        await secured.fill("Search ACLs", "user-59")
+        await secured.row("ACLs", "User:user-59").first.wait_for()
+
+        await secured.row("Users", SUPER).get_by_role("button", name="Delete").click()
+        await page.locator("#typed-name").fill(SUPER)
+        await secured.dialog_button("Delete").click()
+        await dialog.get_by_text("lock out the last administrator").wait_for()
+        await secured.dialog_button("Cancel").click()
+
+        await secured.row("Users", "rita").get_by_role("button", name="Delete").click()
+        left = "ACL ALLOW READ TOPIC orders\nQuota request_percentage=0.0004"
+        assert await dialog.locator(".payload").inner_text() == left
+        await dialog.get_by_label("Remove these ACLs too").check()
+        await page.locator("#typed-name").fill("rita")
+        await admin.create_acls(everything("rita"))
+        await secured.dialog_button("Delete").click()
+        await dialog.get_by_text("have changed").wait_for()
+        await admin.delete_acls([AclFilter(principal="User:rita", resource_name="*")])
+        await secured.dialog_button("Delete").click()
+        await dialog.wait_for(state="detached")
+        assert await admin.describe_acls(AclFilter(principal="User:rita")) == []
+
+        await secured.button("Set a password").click()
+        await secured.fill("Password", "the new one")
+        for name, why in (("*", "stands for every user"), ("User:bob", "is a principal"), ("rita\u200b", "invisible")):
+            await secured.fill("Name", name)
+            await secured.dialog_button("Save").click()
+            await dialog.locator(".problem", has_text=why).wait_for()
+        await secured.fill("Name", "rita ")
+        await dialog.get_by_text("Quota request_percentage=0.0004").wait_for()
+        await secured.dialog_button("Save").click()
+        await secured.says("rita can log in. The name already had ACLs (0) and quotas (1)")
+        assert [each.user for each in await admin.describe_user_scram_credentials()] == [SUPER, "rita"]
+
+    await secured.open("/quotas?search=rit&sort=request_percentage")
+    await secured.row("Quotas", "rita").get_by_text("0.0004%").wait_for()

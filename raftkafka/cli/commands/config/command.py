@@ -178,6 +178,7 @@ def _alter(
 ) -> None:
     from raftkafka.client.admin.asked_topics import AskedTopics
     from raftkafka.client.admin.config_losses import may_delete, of_changes
+    from raftkafka.client.admin.letters_topic import check_letters_topic
     from raftkafka.model.api.configs import ResourceType
 
     asked = AskedTopics()
@@ -192,6 +193,7 @@ def _alter(
         if wanted.is_client:
             await admin.alter_client_quotas([wanted.alteration(changes)], validate_only=validate_only)
         else:
+            await check_letters_topic(admin, wanted.resource, changes)
             await admin.alter_configs({wanted.resource: list(changes)}, validate_only=validate_only)
             await warn_of_late_uploads(admin, wanted.resource, changes)
 

@@ -22,9 +22,12 @@ _DRY_RUN: Final = click.option("--dry-run", is_flag=True, help="Only show what w
 
 @click.command()
 @click.argument("topics", metavar="TOPIC...", nargs=-1, required=True)
+@click.option(
+    "--allow-internal", is_flag=True, help="Delete an internal topic too, and lose all offsets or all transactions."
+)
 @yes_option
 @cluster_options
-def delete(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
+def delete(topics: Sequence[str], allow_internal: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Delete topics with all their records."""
     from raftkafka.cli.commands.topic import losses
     from raftkafka.client.admin.asked_topics import AskedTopics
@@ -37,7 +40,7 @@ def delete(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: 
 
     async def delete_them(admin: Admin) -> None:
         await asked.check_same(admin)
-        await admin.delete_topics([asked.described.get(name, name) for name in topics])
+        await admin.delete_topics([asked.described.get(name, name) for name in topics], allow_internal=allow_internal)
 
     confirm_deletion(look, bootstrap_server, timeout_ms)
     with_admin(bootstrap_server, timeout_ms, delete_them)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -11,8 +12,12 @@ from raftkafka._input_files import SECRETS, STDIN, read_argument, read_bounded, 
 from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import bootstrap_option, cluster_options, node_option, timeout_option, warn_of_principal
 from raftkafka.cli.questions import confirm_deletion, yes_option
-from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
+from raftkafka.model.escaping import shell_command
 from raftkafka.operations.terminal.output import as_json, line, say, table
+
+if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
 
 
 @click.group(no_args_is_help=True)
@@ -37,8 +42,15 @@ def set_(
     warn_of_principal(name)
     password = _password(password_file)
 
-    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.set_password(name, password), server_properties)
+    async def store(admin: Admin) -> list[str]:
+        inherited = await _access(admin, name) if await _is_new(admin, name) else []
+        await admin.set_password(name, password)
+        return inherited
+
+    inherited = with_admin(bootstrap_server, timeout_ms, store, server_properties)
     line(f"user {name} can log in")
+    for each in inherited:
+        say(f"the new user gets {each}")
 
 
 @user.command("list")
@@ -63,10 +75,46 @@ def list_(server_properties: str | None, bootstrap_server: str, timeout_ms: int,
 @bootstrap_option
 @timeout_option
 def delete(name: str, server_properties: str | None, bootstrap_server: str, timeout_ms: int) -> None:
-    """Delete a user's password, and close the user's connections."""
+    """Delete a user's password, and close the user's connections.
+
+    Its ACLs and quotas stay, and are listed. The last administrator cannot be deleted.
+    """
+
+    async def delete_it(admin: Admin) -> list[str]:
+        left = await _access(admin, name)
+        await admin.delete_user(name)
+        return left
+
     confirm_deletion([f"user {name} with its password"], bootstrap_server, timeout_ms, server_properties)
-    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.delete_user(name), server_properties)
+    left = with_admin(bootstrap_server, timeout_ms, delete_it, server_properties)
     line(f"user {name} is deleted")
+    for each in left:
+        say(f"a later user of this name would get {each}")
+    if left:
+        say(f"remove them with `{shell_command('rk acl remove', user=name)}` and `rk config delete`")
+
+
+async def _is_new(admin: Admin, name: str) -> bool:
+    """False if the caller may not describe users."""
+    try:
+        (found,) = await admin.describe_user_scram_credentials([name])
+    except ApiError as error:
+        if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            raise
+        return False
+    return found.error_code is ErrorCode.RESOURCE_NOT_FOUND
+
+
+async def _access(admin: Admin, name: str) -> list[str]:
+    """A phrase for each ACL and quota that names the user."""
+    from raftkafka.client.admin.user_access import access_of
+    from raftkafka.operations.access_text import entity_text, sentence
+
+    access = await access_of(admin, name)
+    phrases = [f"the ACL: {sentence(each)}" for each in access.acls or ()]
+    phrases += [f"the quota of {entity_text(each.entity)}" for each in access.quotas or ()]
+    hidden = [kind for kind, rows in (("ACLs", access.acls), ("quotas", access.quotas)) if rows is None]
+    return [*phrases, *[f"any {kind} of this name, which you may not list" for kind in hidden]]
 
 
 def _password(file: Path | None) -> str:

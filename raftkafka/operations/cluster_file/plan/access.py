@@ -8,6 +8,7 @@ from dataclasses import replace
 from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.metadata.quotas import ENTITIES_MAX
 from raftkafka.metadata.rights import ACLS_MAX
+from raftkafka.metadata.user_names import why_misleading_principal
 from raftkafka.model.api.quotas import IP, QuotaAlteration, QuotaOperation, QuotaSubject
 from raftkafka.model.rights import ANY_NAME, EVERYBODY, AclBinding, AclPermission, AclResourceType, PatternType
 from raftkafka.operations.access_text import entity_text, sentence
@@ -28,7 +29,7 @@ def plan_acls(
     added = [acl for acl in wanted if acl not in existing]
     # Denials go before rights. Rights on the cluster follow them at once, because the next request may need them.
     for acl in sorted(added, key=lambda it: (_allows(it), it.resource_type != AclResourceType.CLUSTER)):
-        if why := why_idle(acl):
+        if why := why_idle(acl) or why_misleading_principal(acl.principal):
             plan.refuse(wanted[acl], why)
         plan.notes += [f"line {wanted[acl]}: the * in {name!r} is no wildcard" for name in _with_ordinary_stars(acl)]
         plan.changes.append(Change(step=Step.ADD_ACLS, row=acl, text=f"+ acl {sentence(acl)}", line=wanted[acl]))

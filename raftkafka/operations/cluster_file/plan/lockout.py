@@ -20,10 +20,9 @@ from raftkafka.model.rights import (
     AclOperation,
     AclResourceType,
 )
-from raftkafka.operations.acl_removal import STRANGER
 from raftkafka.operations.cluster_file.contents import Contents, word_of
 from raftkafka.operations.cluster_file.plan.changes import ACL_STEPS, Change, Delay, Guard, Plan, Step
-from raftkafka.security.acls import Caller, Rights
+from raftkafka.security.acls import STRANGER, Caller, Rights
 
 _O: Final = AclOperation
 _TOPIC: Final = AclResourceType.TOPIC

@@ -11,15 +11,13 @@ from typing import Final
 
 from raftkafka.metadata import ip_rates
 from raftkafka.metadata.image import ANY_NAME, NO_NAME, QuotaEntity
-from raftkafka.metadata.quotas import REQUEST_PERCENTAGE, quota_of
+from raftkafka.metadata.quotas import REQUEST_PERCENTAGE, REQUEST_PERCENTAGE_MIN, is_starved
 from raftkafka.model.api.quotas import CLIENT_ID, IP, USER, QuotaSubject
+from raftkafka.model.context import ADMIN_CLIENT_ID
 from raftkafka.operations.cluster_file.connection import Operator
 from raftkafka.operations.cluster_file.contents import Quota
 from raftkafka.operations.cluster_file.plan.changes import Change, Delay, Guard, Plan, Step
 
-REQUEST_PERCENTAGE_MIN: Final = 0.1
-"""This is 1 ms of work per second. Below it, the requests of one run are throttled for longer than its timeout."""
-_CLIENT_ID: Final = "rk-admin"
 _STRANGER: Final = "\0"
 """Stands for each user and address that no quota names."""
 
@@ -60,8 +58,7 @@ def _starved(quotas: _Values, operator: Operator) -> Iterator[tuple[str, str]]:
     stored = {_entity(subject): values for subject, values in quotas.items() if REQUEST_PERCENTAGE in values}
     users = {_STRANGER, *[each.user for each in stored if each.user]} if operator.user is None else {operator.user}
     for user in users:
-        quota = quota_of(stored, REQUEST_PERCENTAGE, user, _CLIENT_ID)
-        if quota is not None and quota.rate < REQUEST_PERCENTAGE_MIN:
+        if is_starved(stored, user, ADMIN_CLIENT_ID):
             who = "your requests would" if operator.user else "your requests may"
             yield user, f"{who} time out under a {REQUEST_PERCENTAGE} below {REQUEST_PERCENTAGE_MIN:g}"
 

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import field
 
 from raftkafka.metadata.rights import CREDENTIALS_MAX
+from raftkafka.metadata.user_names import why_misleading
 from raftkafka.model.frozen import frozen
 from raftkafka.model.rights import ITERATIONS_MIN, ScramMechanism
 from raftkafka.operations.cluster_file.contents import User
@@ -43,6 +44,8 @@ def plan_users(
     untouched = set(existing).difference(wanted, () if plan.keeps_unlisted else unlisted)
     count = sum([len(existing[name].mechanisms) for name in untouched])
     for name, user in wanted.items():
+        if name not in existing and (why := why_misleading(name)):
+            plan.refuse(user.line, why)
         before = existing[name].mechanisms if name in existing else {}
         after = plan.resulting(before, user.mechanisms or before or dict.fromkeys(ScramMechanism, ITERATIONS_MIN))
         count += len(after)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from functools import partial
 
+from raftkafka.model.dead_letters import NAME_CONFIG, PREFIX_CONFIG, why_not_for_letters
 from raftkafka.model.rights import USER_PREFIX
+from raftkafka.model.topics import why_illegal
 from raftkafka.operations.cluster_file.connection import Operator
 from raftkafka.operations.cluster_file.contents import Contents
 from raftkafka.operations.cluster_file.plan.access import plan_acls, plan_quotas
@@ -14,6 +16,7 @@ from raftkafka.operations.cluster_file.plan.lockout import check_own_rights
 from raftkafka.operations.cluster_file.plan.quota_lockout import check_own_quotas
 from raftkafka.operations.cluster_file.plan.topics import plan_groups, plan_topics
 from raftkafka.operations.cluster_file.plan.users import PasswordOf, plan_users
+from raftkafka.operations.cluster_file.plan.workers import set_by_workers
 from raftkafka.operations.cluster_file.scope import Prefixes
 from raftkafka.operations.cluster_file.state import State
 from raftkafka.security.acls import Rights
@@ -41,6 +44,7 @@ def plan_of(
         plan_topics(plan, wanted.topics, state, brokers)
     if wanted.groups is not None:
         plan_groups(plan, wanted.groups, existing.groups or {})
+        _check_letters_topics(plan, wanted, existing, settings[0].get(PREFIX_CONFIG, "") if settings else "")
     if wanted.quotas is not None:
         plan_quotas(plan, wanted.quotas, existing.quotas or {})
         if not operator.has_cluster_secret:
@@ -66,6 +70,20 @@ def plan_of(
             rights_of = partial(Rights, super_users=supers, allow_without_acls=is_open)
             check_own_rights(plan, wanted, set(existing.acls), operator.user, rights_of)
     return plan
+
+
+def _check_letters_topics(plan: Plan, wanted: Contents, existing: Contents, prefix: str) -> None:
+    """A topic that the file does not list may come with another file, so only its name is judged."""
+    groups, topics = existing.groups or {}, existing.topics or {}
+    for group_id, group in (wanted.groups or {}).items():
+        name = group.configs.get(NAME_CONFIG, "").strip()
+        if not name or (group_id in groups and groups[group_id].configs.get(NAME_CONFIG) == name):
+            continue
+        listed = (wanted.topics or {}).get(name)
+        kept = set_by_workers(topics[name].configs) if name in topics else {}
+        configs = None if listed is None else {**kept, **listed.configs}
+        if why := why_illegal(name) or why_not_for_letters(name, configs, prefix=prefix):
+            plan.refuse(group.line, f"{NAME_CONFIG}: {why}")
 
 
 def _spare_inner_scopes(plan: Plan, stored: Prefixes) -> None:

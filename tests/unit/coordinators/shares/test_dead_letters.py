@@ -9,10 +9,11 @@ import pytest
 
 from raftkafka.coordinators.rules.shares import snapshot
 from raftkafka.coordinators.shares import dead_letters
-from raftkafka.coordinators.shares.dead_letters import TOPIC_CONFIG, DeadLetters, keeps_redrive_progress
+from raftkafka.coordinators.shares.dead_letters import DeadLetters, keeps_redrive_progress
 from raftkafka.coordinators.shares.share_partition import SharePartition
 from raftkafka.model import dead_letters as names
 from raftkafka.model.api.share_fetch import Failure
+from raftkafka.model.dead_letters import TAKES_CONFIG
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.tiers import Head
 from raftkafka.record.build import encode_records
@@ -31,7 +32,7 @@ READ_ONLY = ApiError(ErrorCode.POLICY_VIOLATION, "read-only")
 
 def topic_with(value="true", leader=1):
     partitions = [SimpleNamespace(leader=leader, leader_epoch=0)]
-    return SimpleNamespace(name=NAME, topic_id=b"d" * 16, configs={TOPIC_CONFIG: value}, partitions=partitions)
+    return SimpleNamespace(name=NAME, topic_id=b"d" * 16, configs={TAKES_CONFIG: value}, partitions=partitions)
 
 
 class Cluster:
@@ -62,7 +63,7 @@ class Cluster:
     async def ask(self, request, **_):
         self.requests.append(request)
         if self.creation in (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS):
-            self.topic_ids[NAME] = topic_with(dict(request.topics[0].configs)[TOPIC_CONFIG])
+            self.topic_ids[NAME] = topic_with(dict(request.topics[0].configs)[TAKES_CONFIG])
         return SimpleNamespace(topics=[SimpleNamespace(error_code=self.creation, error_message=None)])
 
     async def request(self, node, request, *, timeout_s, purpose):

@@ -2,20 +2,28 @@
 
 from __future__ import annotations
 
+import asyncio
 import io
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 
 from raftkafka.cli.main import main
+from raftkafka.model.api.scram import DescribedUser
 
 
 @pytest.fixture(params=["file", "stdin"])
 def set_from(request, monkeypatch, tmp_path):
     """Returns the exit code and the stored passwords."""
     stored = []
-    admin = SimpleNamespace(set_password=lambda _, password: stored.append(password))
-    monkeypatch.setattr("raftkafka.cli.commands.user.command.with_admin", lambda _, __, call, ___: call(admin))
+    admin = SimpleNamespace(
+        describe_user_scram_credentials=AsyncMock(return_value=[DescribedUser(user="app")]),
+        set_password=AsyncMock(side_effect=lambda _, password: stored.append(password)),
+    )
+    monkeypatch.setattr(
+        "raftkafka.cli.commands.user.command.with_admin", lambda _, __, call, ___: asyncio.run(call(admin))
+    )
 
     def run(content):
         (tmp_path / "password").write_bytes(content)
