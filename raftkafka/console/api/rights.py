@@ -186,7 +186,9 @@ async def delete_user(call: Call[NoQuery, DeleteUser]) -> None:
     admin, name, shown = await call.context.admin(), call.path["user"], call.body.rights
     acls = [] if shown is None else (await access_of(admin, name)).acls or []
     if shown is not None and await in_slices(lambda: {_told(each) for each in sliced(acls)} != set(shown)):
-        raise HttpError(HTTPStatus.CONFLICT, "CHANGED", f"the ACLs of {name!r} have changed, so nothing was deleted")
+        raise HttpError(
+            HTTPStatus.CONFLICT, "CHANGED_MEANWHILE", f"the ACLs of {name!r} have changed, so nothing was deleted"
+        )
     await admin.delete_user(name)
     if acls:
         try:

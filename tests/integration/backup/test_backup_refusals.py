@@ -103,6 +103,7 @@ async def test_a_user_without_the_right_is_refused(tmp_path):
     properties = {"authorizer.class.name": AUTHORIZER, "allow.everyone.if.no.acl.found": "true"}
     async with Cluster(properties=properties) as new, Admin(new.bootstrap) as admin:
         cluster = {"resource_type": AclResourceType.CLUSTER, "resource_name": "kafka-cluster"}
+        admin.allows_lockout = True
         await admin.create_acls([AclBinding(**cluster, principal="User:ANONYMOUS", operation=AclOperation.DESCRIBE)])
         await assert_refused(admin, E.CLUSTER_AUTHORIZATION_FAILED, "lacks the right Alter", source_in(tmp_path))
         for call in (admin.list_backups, admin.verify_backup):

@@ -167,7 +167,7 @@ async def test_the_forms_make_no_look_alike_and_name_what_a_user_leaves(secured:
         )
         await page.goto(f"{secured.url}#/rights")
         await log_in(secured, SUPER, PASSWORD)
-        await secured.says("of 120")
+        await page.get_by_text("1 to 100 of 120").wait_for()
 
         await secured.button("Add an ACL").click()
         await secured.fill("User", " User:rita ")
@@ -176,7 +176,7 @@ async def test_the_forms_make_no_look_alike_and_name_what_a_user_leaves(secured:
             await page.get_by_label("Resource", exact=True).select_option(kind)
             assert await page.get_by_label("Name", exact=True).input_value() == name
         await secured.dialog_button("Add").click()
-        await secured.says("of 121")
+        await page.get_by_text("1 to 100 of 121").wait_for()
         await secured.fill("Search ACLs", "user-59")
         await secured.row("ACLs", "User:user-59").first.wait_for()
 

@@ -179,6 +179,7 @@ async def test_a_user_who_may_only_describe_gets_offsets_and_lag(new_cluster):
     write(producer_of(cluster), {0: 4})
     await commit(cluster, {0: 1})
     await rk_async("acl", "allow", "describe", "--user", "ANONYMOUS", "--topic", "t", servers=cluster.bootstrap)
+    await rk_async("user", "set", "other", servers=cluster.bootstrap, stdin="a password")
     await rk_async("acl", "allow", "all", "--user", "other", "--cluster", servers=cluster.bootstrap)
     done = await rk_async("topic", "describe", "t", servers=cluster.bootstrap)
     assert done.stdout.split()[-3:] == ["0", "4", "-"]

@@ -117,6 +117,9 @@ def test_a_script_creates_and_describes_its_topic_and_nothing_is_audited_as_refu
     assert cli("topic create t").code == cli("topic create u --replication-factor 2 --if-not-exists").code == 1
 
     assert cli("acl allow describe --user ANONYMOUS --topic t").code == 0
+    assert "last administrator" in cli("acl allow all --user other --cluster").err
+    (tmp_path / "password").write_text("a password")
+    assert cli(f"user set other --password-file {tmp_path / 'password'}").code == 0
     assert cli("acl allow all --user other --cluster").code == 0
     done = cli("topic describe t")
     assert (done.code, done.out.split()[-3:]) == (0, ["0", "0", "-"])

@@ -30,7 +30,7 @@ async def test_no_client_harms_the_offsets_or_bars_itself(shared_cluster: Cluste
 
     kafka = AdminClient({"bootstrap.servers": shared_cluster.bootstrap, "log_level": 0})
     for asked in (kafka.delete_topics([OFFSETS_TOPIC]), kafka.create_partitions([NewPartitions(OFFSETS_TOPIC, 61)])):
-        with pytest.raises(KafkaException, match="holds the groups and their offsets"):
+        with pytest.raises(KafkaException, match="POLICY_VIOLATION"):
             await asyncio.to_thread(asked[OFFSETS_TOPIC].result, PATIENCE_S)
     for words in (("topic", "delete"), ("config", "set", "cleanup.policy=delete", "--topic")):
         refused = await rk_async(*words, OFFSETS_TOPIC, servers=shared_cluster.bootstrap, code=1)

@@ -132,6 +132,25 @@ KNOWN: Final = (
         "With a client's settings, retention could delete committed offsets and transactions.",
     ),
     Known(
+        "changes of an internal topic",
+        "Deleting `__consumer_offsets` or `__transaction_state`, adding partitions, and [configs that lose their "
+        "records](security.md#internal-topics) fail with POLICY_VIOLATION. Kafka allows them. Reassignments, elections, "
+        "throttles and other configs work as in Kafka.",
+        "Groups would lose their offsets, and open transactions could not commit.",
+    ),
+    Known(
+        "the last administrator",
+        "A change of users, ACLs or quotas that [locks out the last administrator](security.md#the-last-administrator) "
+        "fails with POLICY_VIOLATION. Kafka makes it.",
+        "No client could undo the change.",
+    ),
+    Known(
+        "look-alike users",
+        "A new password, ACL or quota for a [name that looks like another](security.md#names-of-users), such as one that "
+        "ends with a space, is refused. Kafka stores it.",
+        "The operator would take a password for replaced, or a user for denied.",
+    ),
+    Known(
         "UnregisterBroker",
         "A broker that holds replicas, or that is a running Raft voter, is refused with INVALID_REQUEST. "
         "[`rk cluster remove`](cli.md#balance-drain-and-remove) removes such a broker.",
