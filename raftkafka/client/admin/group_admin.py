@@ -87,6 +87,7 @@ class GroupAdministration:
 
         Raises:
             ApiError: NON_EMPTY_GROUP or GROUP_ID_NOT_FOUND for the first refused group; the others may be deleted.
+                POLICY_VIOLATION for `GROUP.redrive` while the share group `GROUP` needs it.
         """
         await self._groups.delete_groups(group_ids)
 

@@ -3,20 +3,38 @@
 from __future__ import annotations
 
 from asyncio.tasks import sleep
-from collections.abc import Iterable, Sequence
-from typing import Final
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from functools import partial
+from typing import Final, NamedTuple
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.every_broker import OnOffline
 from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription, MemberDescription
 from raftkafka.client.admin.leaderless import check_deleted
 from raftkafka.client.admin.share_groups import ShareOffset
-from raftkafka.client.types import TopicPartition
+from raftkafka.client.types import OffsetAndMetadata, TopicPartition
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 
 _ROWS_PER_TURN: Final = 1_000
+
+Ends = Callable[[list[TopicPartition]], Awaitable[Mapping[TopicPartition, int]]]
+"""Finds the end offsets of partitions, and omits those that it cannot find."""
+
+
+class Offsets(NamedTuple):
+    """A consumer group has `committed` offsets, and a share group has `shared` ones."""
+
+    committed: Mapping[TopicPartition, OffsetAndMetadata]
+    shared: Mapping[TopicPartition, ShareOffset]
+
+
+class Position(NamedTuple):
+    """What a coordinator knows of a group's progress."""
+
+    members: Sequence[MemberDescription]
+    offsets: Offsets
 
 
 @frozen
@@ -73,25 +91,38 @@ async def groups_of(
     return groups
 
 
-async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[GroupReport]:
-    """Add committed offsets or start offsets, and log end offsets, to each group."""
+async def report(admin: Admin, groups: Iterable[GroupDescription], ends_of: Ends | None = None) -> list[GroupReport]:
+    """Add committed offsets or start offsets, and log end offsets, to each group. `ends_of` replaces `log_ends`."""
+    described, positions = list(groups), []
+    for group in described:
+        if group.group_type == SHARE:
+            offsets = Offsets({}, await admin.list_share_group_offsets(group.group_id))
+        else:
+            offsets = Offsets(await admin.list_consumer_group_offsets(group.group_id, include_negative=True), {})
+        positions.append(Position(group.members, offsets))
+    found = await with_ends(positions, ends_of or partial(log_ends, admin))
+    return [GroupReport(group=group, partitions=rows) for group, rows in zip(described, found, strict=True)]
+
+
+async def with_ends(positions: Iterable[Position], ends_of: Ends) -> list[tuple[PartitionReport, ...]]:
+    """For each group, the partitions in which it has an offset or a member."""
     held = []
     wanted: dict[TopicPartition, None] = {}
-    for group in groups:
-        shared = await admin.list_share_group_offsets(group.group_id) if group.group_type == SHARE else {}
-        committed = {}
-        if group.group_type != SHARE:
-            committed = await admin.list_consumer_group_offsets(group.group_id, include_negative=True)
-        await sleep(0)  # with thousands of partitions, each step here takes milliseconds
-        owners = {partition: member for member in group.members for partition in member.partitions}
+    count = _ROWS_PER_TURN
+    for members, (committed, shared) in positions:
+        if count >= _ROWS_PER_TURN:
+            count = 0
+            await sleep(0)  # with thousands of partitions, each step here takes milliseconds
+        owners = {partition: member for member in members for partition in member.partitions}
         partitions = sorted(shared) or sorted({**committed, **owners})  # these runs are mostly in order already
         wanted |= dict.fromkeys(partitions)
-        held.append((group, committed, shared, owners, partitions))
+        held.append((committed, shared, owners, partitions))
+        count += 1 + len(partitions)
     await sleep(0)
-    ends = await log_ends(admin, wanted)
+    ends = await ends_of(list(wanted))
     reports = []
     count = 0
-    for group, committed, shared, owners, partitions in held:
+    for committed, shared, owners, partitions in held:
         rows: list[PartitionReport] = []
         for each in partitions:
             rows.append(
@@ -108,7 +139,7 @@ async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[Group
             count += 1
             if not count % _ROWS_PER_TURN:
                 await sleep(0)
-        reports.append(GroupReport(group=group, partitions=tuple(rows)))
+        reports.append(tuple(rows))
     return reports
 
 

@@ -33,6 +33,7 @@ from raftkafka.model.api.groups import (
 )
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import GroupId, MemberId
+from raftkafka.model.redrives import redriven_group, why_progress_stays
 
 _DESCRIBED_AS_CLASSIC: Final = frozenset({ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION})
 """After these errors of ConsumerGroupDescribe, DescribeGroups has the answer. The second means that the protocol is off."""
@@ -91,7 +92,8 @@ class Groups(CoordinatorCalls):
         return response.groups[0]
 
     async def delete_groups(self, group_ids: Iterable[str]) -> None:
-        for group_id in group_ids:
+        # A group that keeps the progress of redrives can be deleted only after its owner.
+        for group_id in sorted(group_ids, key=lambda each: redriven_group(each) is not None):
             request = DeleteGroups(groups_names=(GroupId(group_id),))
             response = await self._ask(
                 self._coordinator(group_id), request, lambda answer: answer.results[0].error_code
@@ -100,6 +102,7 @@ class Groups(CoordinatorCalls):
             reason = {
                 ErrorCode.NON_EMPTY_GROUP: f"group {group_id!r} has members",
                 ErrorCode.GROUP_ID_NOT_FOUND: f"there is no group {group_id!r}",
+                ErrorCode.POLICY_VIOLATION: why_progress_stays(group_id),
             }
             check(code, reason.get(code, f"group {group_id!r}"))
 

@@ -24,7 +24,6 @@ from typing import Final
 
 from raftkafka.client.admin.refusals import check
 from raftkafka.client.admin.share_groups import ShareGroups
-from raftkafka.client.admin.waiting_letters import progress_group
 from raftkafka.client.connection.router import Router
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.consumer_groups import JOIN_EPOCH, LEAVE_EPOCH
@@ -36,6 +35,7 @@ from raftkafka.model.api.share_groups import (
 )
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.ids import GroupId, MemberId
+from raftkafka.model.redrives import progress_group
 
 _log = logging.getLogger("raftkafka.client")
 

@@ -146,16 +146,26 @@ class ShareAdministration:
                 another run keeps sending. The next run continues. INVALID_CONFIG or GROUP_ID_NOT_FOUND if `topic` and
                 the group do not belong together. INVALID_REQUEST if its members do not subscribe to a retry topic.
         """
+        waiting = await self._waiting_letters(group_id, topic, until)
+        if topic:
+            await waiting.check_names()
+        return await self._redrive(waiting, dry_run=dry_run, on_skipped=on_skipped, scan_limit=scan_limit)
+
+    async def _redrive(
+        self,
+        waiting: WaitingLetters,
+        *,
+        dry_run: bool,
+        on_skipped: Callable[[SkippedLetter], None] | None,
+        scan_limit: int | None,
+    ) -> Redriven:
         from raftkafka.client.admin.dead_letters import LogReader
         from raftkafka.client.admin.redrive import Redrive, Sending
         from raftkafka.client.admin.redrive_records import FailedRecords
         from raftkafka.client.admin.redrive_targets import Targets
         from raftkafka.client.admin.redrive_turns import Turns
 
-        waiting = await self._waiting_letters(group_id, topic, until)
-        if topic:
-            await waiting.check_names()
-        producer = self._producer_of_copies()
+        group_id, producer = waiting.group_id, self._producer_of_copies()
         admin, reader = cast("AdminCalls", self), LogReader(self._router, self._timeout_s, portions=self._portions)
         turns = Turns(group_id, waiting.topic, router=self._router, random=self._random, timeout_s=self._timeout_s)
         redrive = Redrive(

@@ -75,7 +75,7 @@ class ShareGroups(CoordinatorCalls):
                 place = TopicPartition(topic.topic_name, each.partition)
                 if each.error_code is not ErrorCode.NONE:
                     raise ApiError(each.error_code, each.error_message or str(place))
-                found[place] = ShareOffset(_known(each.start_offset), _known(each.lag), _known(each.leader_epoch))
+                found[place] = share_offset(each)
                 if not len(found) % ROWS_MAX:
                     await sleep(0)
         return found
@@ -135,6 +135,10 @@ class ShareGroups(CoordinatorCalls):
         if not dry_run:
             await self.alter(group_id, targets)
         return targets
+
+
+def share_offset(row: api.DescribedShareOffset) -> ShareOffset:
+    return ShareOffset(_known(row.start_offset), _known(row.lag), _known(row.leader_epoch))
 
 
 def _known(number: int) -> int | None:

@@ -17,6 +17,7 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.redrives import progress_group
 from raftkafka.model.slices import sliced_rows
 from raftkafka.record.iterate import Record
 
@@ -24,10 +25,6 @@ if TYPE_CHECKING:
     from raftkafka.client.admin.admin_calls import AdminCalls
 
 TOPIC_CONFIG: Final = "errors.deadletterqueue.topic.name"
-
-
-def progress_group(group_id: str) -> str:
-    return f"{group_id}.redrive"
 
 
 class Page(NamedTuple):
@@ -39,11 +36,15 @@ class Page(NamedTuple):
 
 
 class WaitingLetters:
-    """Unsent dead letters. `starts` and `ends` are the offsets between which letters wait. `pages` moves the starts."""
+    """Unsent dead letters. `starts` and `ends` are the offsets between which letters wait. `pages` moves the starts.
+
+    `firsts` are the starts of the logs.
+    """
 
     def __init__(self, admin: AdminCalls, reader: LogReader, group_id: str) -> None:
         self.group_id = group_id
         self.topic = ""
+        self.firsts: dict[TopicPartition, int] = {}
         self.starts: dict[TopicPartition, int] = {}
         self.ends: dict[TopicPartition, int] = {}
         self._admin = admin
@@ -70,6 +71,7 @@ class WaitingLetters:
         self._has_progress = any(each.start_offset is not None for each in done.values())
         for each in places:
             end = self._log_ends[each] = int(ends[each].offset)
+            self.firsts[each] = firsts[each].offset
             self.starts[each] = max(firsts[each].offset, done[each].start_offset or 0)
             self.ends[each] = end if until is None else min(end, until.get(each.partition, 0))
 
@@ -98,6 +100,12 @@ class WaitingLetters:
         if configured is not None:
             raise ApiError(ErrorCode.INVALID_CONFIG, f"{missing}, which has no dead-letter topic")
         self.starts |= self.ends  # the names may be right, but there is nothing to send or to store
+
+    def skip_to(self, partition: int, offset: int) -> None:
+        """Leave out the letters before this place, in the order of `pages`. Only for a run that stores no progress."""
+        for place, end in self.ends.items():
+            if place.partition <= partition:
+                self.starts[place] = max(self.starts[place], offset if place.partition == partition else end)
 
     def without_passed(self, page: Page, progress: int) -> Page:
         """Leave out what another run has passed, of this page and of the next ones."""

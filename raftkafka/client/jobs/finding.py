@@ -13,17 +13,17 @@ from typing import TYPE_CHECKING, Final
 
 from raftkafka.client.admin.dead_letters import letter_of
 from raftkafka.client.admin.redrive_records import origin_in
-from raftkafka.client.admin.waiting_letters import progress_group
 from raftkafka.client.jobs.ids import key_of, needle_of, written_ms
 from raftkafka.client.jobs.logs import Search, matches, partitions_of, searches_from
 from raftkafka.client.jobs.marks import CANCELLED, Kind, letter_key
 from raftkafka.client.jobs.queue_view import QueueView
-from raftkafka.client.jobs.states import UNFINISHED, FoundJob, JobState, job_in
+from raftkafka.client.jobs.states import UNFINISHED, FoundJob, JobState, job_in, waits_in
 from raftkafka.client.types import TopicPartition, WallClock
 from raftkafka.model import dead_letters
 from raftkafka.model.api.schedules import LISTED_MAX
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.queues import RATE_CONFIG
+from raftkafka.model.redrives import progress_group
 from raftkafka.model.schedules import owner_of, schedule_of
 from raftkafka.record.iterate import Record
 
@@ -144,10 +144,7 @@ class Trail:
         return [each for each in scheduled if (owner_of(each.place.topic), each.due_ms) not in arrived]
 
     async def _waits(self, job: FoundJob) -> bool:
-        """A schedule lists only its next records. One that is due after all of them is not delivered yet."""
-        described = (await self.queue.admin.describe_schedule([job.place], limit=LISTED_MAX))[job.place]
-        entries, own = [(each.due_ms, each.offset) for each in described.next], (job.due_ms or 0, job.offset)
-        return own in entries or (described.waiting > len(entries) and own > entries[-1])
+        return waits_in((await self.queue.admin.describe_schedule([job.place], limit=LISTED_MAX))[job.place], job)
 
     async def _waiting_letters(self) -> list[FoundJob]:
         """Those that no redrive has passed."""

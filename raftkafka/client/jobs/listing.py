@@ -7,6 +7,7 @@ from contextlib import aclosing
 from itertools import chain, islice
 from typing import Final
 
+from raftkafka.client.admin.dead_letters import DeadLetter
 from raftkafka.client.admin.redrive_records import origin_in
 from raftkafka.client.jobs.ids import key_of
 from raftkafka.client.jobs.logs import partitions_of
@@ -54,15 +55,21 @@ async def _dead(queue: QueueView) -> _Jobs:
     settled = SettledLetters(admin, queue.group, must_know=True)
     async with aclosing(waiting.pages(SCANNED_MAX)) as pages:
         async for page in pages:
-            origins = [(each, origin_in(queue.group, each)) for each in page.letters]
-            own = [each for each, origin in origins if origin and origin.topic in (queue.topic, queue.retries)]
-            for letter in await settled.others(own):
-                assert letter.source is not None
-                record: Record | None = Record(letter.offset, letter.timestamp_ms, letter.key, letter.value, ())
-                if not letter.has_copy:
-                    record = await admin.record_at(letter.source, letter.source_offset or 0)
-                if record is not None and (job := job_in(queue.topic, letter.source, record)) is not None:
-                    yield job.dead(letter)
+            async for job in dead_jobs_in(queue, page.letters, settled):
+                yield job
+
+
+async def dead_jobs_in(queue: QueueView, letters: list[DeadLetter], settled: SettledLetters) -> _Jobs:
+    """The queue's jobs whose letters are among these, and are not settled. Raises RaftKafkaError."""
+    origins = [(each, origin_in(queue.group, each)) for each in letters]
+    own = [each for each, origin in origins if origin and origin.topic in (queue.topic, queue.retries)]
+    for letter in await settled.others(own):
+        assert letter.source is not None
+        record: Record | None = Record(letter.offset, letter.timestamp_ms, letter.key, letter.value, ())
+        if not letter.has_copy:
+            record = await queue.admin.record_at(letter.source, letter.source_offset or 0)
+        if record is not None and (job := job_in(queue.topic, letter.source, record)) is not None:
+            yield job.dead(letter)
 
 
 async def _delivered(queue: QueueView, room: dict[JobState, int]) -> _Jobs:

@@ -70,10 +70,10 @@ def letter_key(group: str, letter: DeadLetter) -> bytes:
 
 
 class Marks:
-    """Those of the queue with the topic `topic`. The calls raise RaftKafkaError."""
+    """Those about the records of `topic`. Their own topic is a queue's, or `name`. The calls raise RaftKafkaError."""
 
-    def __init__(self, admin: AdminCalls, topic: str) -> None:
-        self.place = TopicPartition(marks_topic(topic), 0)
+    def __init__(self, admin: AdminCalls, topic: str, *, name: str | None = None) -> None:
+        self.place = TopicPartition(name or marks_topic(topic), 0)
         self._admin = admin
         self._queue = topic
 

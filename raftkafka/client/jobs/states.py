@@ -18,6 +18,7 @@ from raftkafka.model.topics import RETRY_PREFIX
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.dead_letters import DeadLetter
+    from raftkafka.model.api.schedules import DescribedSchedule
     from raftkafka.record.iterate import Record
 
 
@@ -112,6 +113,14 @@ class FoundJob(NamedTuple):
         attempts = (self.attempts if mark is None else mark.attempts) + (letter.delivery_count or 0)
         place, offset, time_ms = letter.partition, letter.offset, letter.timestamp_ms
         return FoundJob(self.call, self.topic, JobState.DEAD, place, offset, time_ms, attempts, None, letter)
+
+
+def waits_in(schedule: DescribedSchedule, job: FoundJob) -> bool:
+    """A schedule lists only its next records. One that is due after all of them is not delivered yet."""
+    own, listed = (job.due_ms or 0, job.offset), schedule.next
+    if listed and schedule.waiting > len(listed) and own > (listed[-1].due_ms, listed[-1].offset):
+        return True
+    return any((each.due_ms, each.offset) == own for each in listed)
 
 
 def shown(value: object, chars_max: int) -> str:

@@ -19,7 +19,6 @@ from raftkafka.client.admin.configs import ConfigResource, described
 from raftkafka.client.admin.group_descriptions import SHARE
 from raftkafka.client.admin.job_topics import ROOM_FOR_COPIES, JobTopic, is_refusal
 from raftkafka.client.admin.offset_resets import ToEarliest
-from raftkafka.client.admin.waiting_letters import progress_group
 from raftkafka.client.share.rules import BACKOFF, LETTERS, rules_of
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.configs import (
@@ -32,6 +31,7 @@ from raftkafka.model.api.configs import (
 )
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.escaping import shell_command
+from raftkafka.model.redrives import progress_group
 from raftkafka.model.retry_topics import retry_topic
 from raftkafka.model.topics import NAME_MAX_CHARS
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.metadata_store import MetadataStore
@@ -12,6 +13,7 @@ from raftkafka.coordinators.common.internal_topic import InternalTopic
 from raftkafka.coordinators.groups.coordinator import GroupCoordinator
 from raftkafka.coordinators.groups.description_budget import DescriptionBudget
 from raftkafka.coordinators.rules.groups.ids import check_group_id
+from raftkafka.handlers.apis.redrive_progress import RedriveProgress
 from raftkafka.handlers.requests.services import Routes, Services
 from raftkafka.model.api import groups as api
 from raftkafka.model.api.member_software import DescribeMemberSoftware, DescribeMemberSoftwareResponse
@@ -160,5 +162,5 @@ def routes(services: Services) -> Routes:
         api.ListGroups: handler.list_groups,
         api.DescribeGroups: handler.describe,
         DescribeMemberSoftware: handler.software,
-        api.DeleteGroups: handler.delete,
+        api.DeleteGroups: partial(RedriveProgress(services).delete_groups, handler.delete),
     }

@@ -19,6 +19,7 @@ from raftkafka.coordinators.rules.groups.ids import check_group_id
 from raftkafka.coordinators.rules.shares import snapshot
 from raftkafka.coordinators.shares.descriptions import ShareDescriptions
 from raftkafka.handlers.apis.group_members import client_of
+from raftkafka.handlers.apis.redrive_progress import RedriveProgress
 from raftkafka.handlers.requests.services import Routes, Services
 from raftkafka.metadata.image import Image
 from raftkafka.model.api import share_groups as api
@@ -194,6 +195,6 @@ def routes(services: Services) -> Routes:
         api.ShareGroupDescribe: handler.describe,
         api.DescribeShareGroupOffsets: handler.describe_offsets,
         api.AlterShareGroupOffsets: handler.alter_offsets,
-        api.DeleteShareGroupOffsets: handler.delete_offsets,
+        api.DeleteShareGroupOffsets: partial(RedriveProgress(services).delete_offsets, handler.delete_offsets),
         ExchangeShareState: handler.exchange,
     }

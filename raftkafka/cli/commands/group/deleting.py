@@ -11,7 +11,7 @@ from raftkafka.cli.admin import with_admin
 from raftkafka.cli.commands.group.reset import is_share_group
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.questions import confirm_deletion, yes_option
-from raftkafka.operations.terminal.output import as_json, joined, line
+from raftkafka.operations.terminal.output import as_json, joined, line, say
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -22,14 +22,28 @@ if TYPE_CHECKING:
 @yes_option
 @cluster_options
 def delete(groups: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Delete empty groups and their offsets."""
+    """Delete empty groups and their offsets.
+
+    Names their configs and ACLs, which stay.
+    """
+    from raftkafka.client.admin.group_leftovers import Leftovers, acl_text, leftovers_of
+
+    async def remove(admin: Admin) -> dict[str, Leftovers]:
+        found = {each: await leftovers_of(admin, each) for each in groups}
+        await admin.delete_groups(groups)
+        return found
+
     confirm_deletion([f"group {each} with its offsets in all topics" for each in groups], bootstrap_server, timeout_ms)
-    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.delete_groups(groups))
+    leftovers = with_admin(bootstrap_server, timeout_ms, remove)
     if json:
         as_json({"deleted": list(groups)})
     else:
         for each in groups:
             line(f"Deleted group {each}.")
+    for name, (configs, acls) in leftovers.items():
+        for kind, texts in (("configs", list(configs or ())), ("ACLs", [acl_text(each) for each in acls or ()])):
+            if texts:
+                say(f"these {kind} stay, and apply to a new group {name}: {', '.join(texts)}")
 
 
 @click.command("delete-offsets")

@@ -15,7 +15,7 @@ from raftkafka.client.admin.open_transactions import OpenTransaction, open_trans
 from raftkafka.client.admin.redrive_turns import MEMBER_PREFIX
 from raftkafka.client.admin.share_accounts import Accounts, accounts_of
 from raftkafka.client.admin.unfinished import Unfinished, state_of, unfinished_of
-from raftkafka.client.admin.waiting_letters import TOPIC_CONFIG, progress_group
+from raftkafka.client.admin.waiting_letters import TOPIC_CONFIG
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.offsets import EARLIEST
@@ -24,6 +24,7 @@ from raftkafka.model.errors import ApiError
 from raftkafka.model.escaping import shell_command
 from raftkafka.model.listing import some
 from raftkafka.model.queues import GROUPS_CONFIG, KEYS_CONFIG, RATE_CONFIG, groups_in
+from raftkafka.model.redrives import progress_group
 from raftkafka.model.topics import RETRY_PREFIX
 from raftkafka.operations.terminal.output import say, sentence
 
