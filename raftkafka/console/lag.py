@@ -1,31 +1,26 @@
 """Samples the lag of one caller's groups while a page shows it.
 
-The number of groups and of samples per group is bounded, and sampling stops when requests do.
+The number of groups and of samples per group is bounded, and sampling stops when requests do. Any group is sampled from
+the first request for its samples on.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections import defaultdict, deque
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
-from functools import partial
 from typing import Final
 
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
-from raftkafka.client.admin.admin import Admin
-from raftkafka.client.admin.every_broker import OnOffline
-from raftkafka.client.admin.group_descriptions import GroupDescription
-from raftkafka.client.admin.group_lag import GroupReport, report
-from raftkafka.client.types import TopicPartition
+from raftkafka.client.admin.group_lag import PartitionReport
 from raftkafka.console.clients import Clients
+from raftkafka.console.group_figures import Figures, figures_of, lag_of, located_groups
 from raftkafka.console.own_broker import OwnBroker
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 
@@ -33,28 +28,39 @@ INTERVAL_S: Final = 5.0
 UNTIL_S: Final = 120.0
 """Sampling continues this long after the last request."""
 SAMPLES_MAX: Final = 360
-GROUPS_MAX: Final = 50
+UNASKED_MAX: Final = 50
+"""The first groups by name are sampled without a request, so that the charts of a small cluster do not start empty."""
+ASKED_MAX: Final = 200
+"""Beyond this, the group whose last request is the oldest loses its samples."""
 _TIME_MAX_S: Final = 10.0
 
 
 @frozen
 class LagSample:
+    """A lag is null if it was unknown."""
+
     time_ms: int
-    total_lag: int
-    by_topic: Mapping[str, int]
+    total_lag: int | None
+    by_topic: Mapping[str, int | None]
 
 
 class LagSamples:
     """The recent lag of groups. `told` is called with the total lag of each sampled group."""
 
     def __init__(
-        self, *, broker: OwnBroker, clients: Clients, clock: Clock, told: Callable[[int, Mapping[str, int]], None]
+        self,
+        *,
+        broker: OwnBroker,
+        clients: Clients,
+        clock: Clock,
+        told: Callable[[int, Mapping[str, int | None]], None],
     ) -> None:
         self._broker = broker
         self._clients = clients
         self._clock = clock
         self._told = told
         self._samples: dict[str, deque[LagSample]] = {}
+        self._asked: dict[str, None] = {}  # oldest first
         self._until = 0.0
         self._sampling: asyncio.Task[None] | None = None
 
@@ -65,12 +71,23 @@ class LagSamples:
         if self._sampling is None or self._sampling.done():
             self._sampling = background.start(TaskKind.CONSOLE, self._sample_on, of="lag")
 
-    def of(self, group: str, since_ms: int) -> list[LagSample]:
+    async def of(self, group: str, since_ms: int) -> list[LagSample]:
+        """A group that is new to the sampler gets its first sample at once."""
+        is_new = group not in self._asked and group not in self._samples
+        self._asked.pop(group, None)
+        self._asked[group] = None
+        if len(self._asked) > ASKED_MAX:
+            oldest = next(iter(self._asked))
+            del self._asked[oldest]
+            self._samples.pop(oldest, None)
+        self.look()
+        if is_new:
+            await self._sample(only={group})
         return [each for each in self._samples.get(group, ()) if each.time_ms >= since_ms]
 
     def stop(self) -> None:
         """Stop sampling and forget the samples."""
-        self._samples.clear()
+        self._samples, self._asked = {}, {}
         if self._sampling is not None:
             self._sampling.cancel()
             self._sampling = None
@@ -78,78 +95,40 @@ class LagSamples:
     async def _sample_on(self) -> None:
         loop = asyncio.get_running_loop()
         while loop.time() < self._until:
-            # Skip samples while a broker is unavailable. The cluster's health already shows that.
-            with suppress(RaftKafkaError, TimeoutError):
-                async with asyncio.timeout(_TIME_MAX_S):
-                    await self._sample()
+            await self._sample()
             await runner.pause(INTERVAL_S)
-        self._samples.clear()
+        self._samples, self._asked = {}, {}
 
-    async def _sample(self) -> None:
-        admin = await self._clients.admin()
-        names = (await group_names(self._broker, admin))[:GROUPS_MAX]
-        for gone in self._samples.keys() - set(names):
-            del self._samples[gone]
-        time_ms = self._clock.now_ms()
-        totals: dict[str, int] = {}
-        for each in await reports_of(self._broker, admin, names):
-            sample = await in_slices(_sample_of, each, time_ms)
-            totals[each.group.group_id] = sample.total_lag
-            self._samples.setdefault(each.group.group_id, deque(maxlen=SAMPLES_MAX)).append(sample)
-        self._told(time_ms, totals)
-
-
-async def group_names(broker: OwnBroker, admin: Admin, on_offline: OnOffline | None = None) -> list[str]:
-    """The groups that the caller may describe. A user who may describe the cluster gets a longer list from the brokers."""
-    listed = [each.group_id for each in await admin.list_groups(allow_offline=True, on_offline=on_offline)]
-    offers = partial(broker.view.offers, AclOperation.DESCRIBE, AclResourceType.GROUP)
-    return await in_slices(lambda: [each for each in sliced(listed) if offers(each)])
-
-
-async def reports_of(broker: OwnBroker, admin: Admin, names: Sequence[str]) -> list[GroupReport]:
-    """Return reports for the groups that exist, without the topics that the caller may not see.
-
-    A coordinator does not read the assignments of a classic group's members, so it cannot leave such topics out.
-    """
-
-    def shows(partition: TopicPartition) -> bool:
-        return broker.view.offers(AclOperation.DESCRIBE, AclResourceType.TOPIC, partition.topic)
-
-    def shown(partitions: tuple[TopicPartition, ...]) -> tuple[TopicPartition, ...]:
-        return tuple(filter(shows, sliced(partitions)))
-
-    def visible(group: GroupDescription) -> GroupDescription:
-        members = [
-            replace(
-                each,
-                partitions=shown(each.partitions),
-                target=shown(each.target),
-                revoking=shown(each.revoking),
-                unreported=shown(each.unreported),
+    async def _sample(self, only: Collection[str] | None = None) -> None:
+        samples = self._samples  # `stop` replaces them, so that a sample with withdrawn rights goes nowhere
+        # Skip samples while a broker is unavailable. The cluster's health already shows that.
+        with suppress(RaftKafkaError, TimeoutError):
+            async with asyncio.timeout(_TIME_MAX_S):
+                found = await self._figures(only)
+            time_ms = self._clock.now_ms()
+            taken: dict[str, LagSample] = await in_slices(
+                lambda: {it.located.group.group_id: _sample_of(it.partitions or (), time_ms) for it in sliced(found)}
             )
-            for each in sliced(group.members)
-        ]
-        return replace(group, members=tuple(members))
+            for name, sample in taken.items():
+                samples.setdefault(name, deque(maxlen=SAMPLES_MAX)).append(sample)
+            if only is None:
+                # A group may have been asked for meanwhile. One that is gone has no recent sample.
+                for name in samples.keys() - taken.keys():
+                    if name not in self._asked or time_ms - samples[name][-1].time_ms > _TIME_MAX_S * 1000:
+                        del samples[name]
+                self._told(time_ms, {name: each.total_lag for name, each in taken.items()})
 
-    described = await admin.describe_groups(names, omit_forbidden=True)
-    groups = await in_slices(lambda: [visible(each) for each in sliced(described) if each.state != "Dead"])
-    # The coordinator may learn of a withdrawn right later than this node.
-    reports = await report(admin, groups)
-    return await in_slices(
-        lambda: [
-            replace(found, partitions=tuple([each for each in sliced(found.partitions) if shows(each.partition)]))
-            for found in reports
-        ]
-    )
-
-
-def total_lag(found: GroupReport) -> int:
-    """May pause."""
-    return sum(each.lag or 0 for each in sliced(found.partitions))
+    async def _figures(self, only: Collection[str] | None) -> list[Figures]:
+        admin = await self._clients.admin()
+        groups, _ = await located_groups(self._broker, admin)
+        if only is None:
+            only = {*sorted([each.group.group_id for each in groups])[:UNASKED_MAX], *self._asked}
+        return (await figures_of(self._broker, admin, [each for each in groups if each.group.group_id in only]))[0]
 
 
-def _sample_of(found: GroupReport, time_ms: int) -> LagSample:
-    by_topic: dict[str, int] = {}
-    for each in sliced(found.partitions):
-        by_topic[each.partition.topic] = by_topic.get(each.partition.topic, 0) + (each.lag or 0)
-    return LagSample(time_ms=time_ms, total_lag=sum(by_topic.values()), by_topic=by_topic)
+def _sample_of(partitions: Sequence[PartitionReport], time_ms: int) -> LagSample:
+    by_topic: dict[str, list[PartitionReport]] = defaultdict(list)
+    for each in sliced(partitions):
+        by_topic[each.partition.topic].append(each)
+    lags = {topic: lag_of(rows) for topic, rows in sliced(by_topic.items())}
+    return LagSample(time_ms=time_ms, total_lag=lag_of(partitions), by_topic=lags)

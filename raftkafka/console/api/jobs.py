@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import aclosing
 from dataclasses import replace
-from typing import Annotated, Final
+from http import HTTPStatus
+from typing import Annotated, Final, Literal
 
 from raftkafka.client.jobs import cancelling, dead_jobs
 from raftkafka.client.jobs.calls import topic_of
@@ -12,28 +14,47 @@ from raftkafka.client.jobs.finding import Trail, require
 from raftkafka.client.jobs.listing import LISTED_STATES, list_jobs
 from raftkafka.client.jobs.queue_view import QueueView, queue_topics
 from raftkafka.client.jobs.results import visible_result
-from raftkafka.client.jobs.states import FoundJob, shown
-from raftkafka.console.api.errors import bad_request
+from raftkafka.client.jobs.states import FoundJob, JobState, cut, shown
+from raftkafka.console.api.errors import HttpError, bad_request
+from raftkafka.console.api.listing import After, Next
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Range, Says, Size
 from raftkafka.console.context import Context
+from raftkafka.console.job_pages import JobPage, Place
+from raftkafka.console.letter_search import Sought
 from raftkafka.model.frozen import frozen
 from raftkafka.model.queues import QUEUE_PREFIX
 
 JOBS_MAX: Final = 100
 _SHOWN_CHARS: Final = 2_000
+_PLACE: Final = re.compile(r"([0-9])-([0-9]{1,9})-([0-9]{1,18})")
 
 
 @frozen
 class JobsQuery:
+    """With `state`, `search` or `after`, the answer is a page of one list. Otherwise it has the first jobs of each state."""
+
     queue: Annotated[str, Size(0, 249), Says("by default the first that the caller may see")] = ""
-    limit: Annotated[int, Range(1, JOBS_MAX), Says("of each state")] = 20
+    limit: Annotated[int, Range(1, JOBS_MAX), Says("of the page, or of each state")] = 20
+    state: Literal["any", "dead", "running", "retrying", "waiting", "delayed"] | None = None
+    search: Annotated[str, Size(0, 1_000), Says("a case-insensitive substring of the id, task, arguments or error")] = (
+        ""
+    )
+    after: After = None
 
 
 @frozen
 class JobName:
     id: Annotated[str, Size(1, _SHOWN_CHARS)]
     queue: Annotated[str, Size(0, 249), Says("by default all that the caller may see")] = ""
+
+
+@frozen
+class SeenJob(JobName):
+    """A step is refused with 409 if the job has died, or has left the state `dead`, since the caller has seen it."""
+
+    state: Annotated[str | None, Size(1, 20)] = None
+    attempts: Annotated[int | None, Range()] = None
 
 
 @frozen
@@ -59,6 +80,7 @@ class Jobs:
     queues: tuple[str, ...]
     queue: Annotated[str | None, Says("that of the jobs; null if there is none")]
     jobs: tuple[Job, ...]
+    next: Next = None
 
 
 @frozen
@@ -70,20 +92,26 @@ class JobCancellation:
 ROUTES: Final = Routes()
 
 
-@ROUTES.add("GET", "/jobs", "The first dead and unfinished jobs of a queue")
+@ROUTES.add("GET", "/jobs", "The dead and unfinished jobs of a queue")
 async def get_jobs(call: Call[JobsQuery, None]) -> Jobs:
-    context, admin = call.context, await call.context.admin()
+    context, query, admin = call.context, call.query, await call.context.admin()
     queues = tuple([each.removeprefix(QUEUE_PREFIX) for each in await queue_topics(admin)])
-    if not (queue := call.query.queue or next(iter(queues), "")):
+    if not (queue := query.queue or next(iter(queues), "")):
         return Jobs(queues=(), queue=None, jobs=())
     view = await QueueView.open(admin, await _readable_topic(context, queue))
+    states = LISTED_STATES if query.state in (None, "any") else (JobState(query.state),)
+    page = JobPage(admin, view, states, Sought(query.search), context.workload.pace)
+    if query.state or query.search or query.after:
+        source = page.jobs(_place(query.after), query.limit)
+    else:
+        source = list_jobs(view, states, query.limit)
     jobs = []
-    async with context.workload.whole_reads, aclosing(list_jobs(view, LISTED_STATES, call.query.limit)) as found:
+    async with context.workload.whole_reads, aclosing(source) as found:
         async for each in found:
             await context.workload.pace.pause()  # a large job takes as long to show as to decode
             jobs.append(_job(each))
             await context.workload.pace.pause()
-    return Jobs(queues=queues, queue=queue, jobs=tuple(jobs))
+    return Jobs(queues=queues, queue=queue, jobs=tuple(jobs), next=page.next and "-".join(map(str, page.next)))
 
 
 @ROUTES.add("GET", "/jobs/job", "One job by its id, with its error or result")
@@ -94,21 +122,39 @@ async def get_job(call: Call[JobName, None]) -> Job:
     if result is None:
         return _job(trail.job)
     if result.error is not None:
-        return replace(_job(trail.job), error=result.error[:_SHOWN_CHARS])
+        return replace(_job(trail.job), error=cut(result.error, _SHOWN_CHARS))
     return replace(_job(trail.job), result=shown(result.value, _SHOWN_CHARS))
 
 
 @ROUTES.add("POST", "/jobs/retry", "Give a dead job to its group again")
-async def retry_job(call: Call[NoQuery, JobName]) -> None:
+async def retry_job(call: Call[NoQuery, SeenJob]) -> None:
     async with call.context.workload.whole_reads:
-        await dead_jobs.retry(await _trail(call.context, call.body))
+        await dead_jobs.retry(await _as_seen(call.context, call.body))
 
 
 @ROUTES.add("POST", "/jobs/cancel", "Keep a job from starting, or discard a dead one")
-async def cancel_job(call: Call[NoQuery, JobName]) -> JobCancellation:
+async def cancel_job(call: Call[NoQuery, SeenJob]) -> JobCancellation:
     async with call.context.workload.whole_reads:
-        outcome, reason = await cancelling.cancel(await _trail(call.context, call.body))
+        outcome, reason = await cancelling.cancel(await _as_seen(call.context, call.body))
     return JobCancellation(outcome=outcome.value, reason=reason)
+
+
+def _place(after: str | None) -> Place:
+    if not after:
+        return Place()
+    if (found := _PLACE.fullmatch(after)) is None:
+        raise bad_request("after: this is no place in a list of jobs")
+    return Place(*map(int, found.groups()))
+
+
+async def _as_seen(context: Context, seen: SeenJob) -> Trail:
+    trail = await _trail(context, seen)
+    job, is_dead = trail.job, trail.job.state is JobState.DEAD
+    has_moved = seen.state is not None and (seen.state == JobState.DEAD) != is_dead
+    if has_moved or (is_dead and seen.attempts not in (None, job.attempts)):
+        text = f"the job has changed since it was shown: it is {job.state} now, after {job.attempts} attempts"
+        raise HttpError(HTTPStatus.CONFLICT, "JOB_CHANGED", text)
+    return trail
 
 
 async def _trail(context: Context, name: JobName) -> Trail:
@@ -136,5 +182,5 @@ def _job(found: FoundJob) -> Job:
         attempts=found.attempts,
         enqueued_ms=found.call.enqueued_ms,
         due_ms=found.due_ms,
-        error=found.error and found.error[:_SHOWN_CHARS],
+        error=found.error and cut(found.error, _SHOWN_CHARS),
     )

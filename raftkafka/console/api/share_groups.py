@@ -2,36 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from contextlib import aclosing
+from http import HTTPStatus
 from typing import Annotated, Final
 
 from raftkafka.broker.turns import in_slices
-from raftkafka.client.admin.dead_letters import DeadLetter
-from raftkafka.client.admin.group_descriptions import SHARE
+from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription
 from raftkafka.client.admin.share_accounts import Accounts, accounts_of
 from raftkafka.client.admin.unfinished import Unfinished, state_of, unfinished_of
 from raftkafka.client.admin.waiting_letters import TOPIC_CONFIG
-from raftkafka.console.api.contents import Binary, Text, content
+from raftkafka.client.jobs.single_letters import read_letter, send_if_waiting
+from raftkafka.client.types import TopicPartition
+from raftkafka.console.api.dead_letters import Letters, LettersQuery, cursor, letters_page, seek
+from raftkafka.console.api.errors import HttpError, bad_request
 from raftkafka.console.api.groups import known_group
+from raftkafka.console.api.listing import After
 from raftkafka.console.api.routes import INT32_MAX, Call, NoQuery, Routes
 from raftkafka.console.api.schema import Natural, Range, Says, Size
 from raftkafka.console.context import Context
-from raftkafka.console.examining import decoded
-from raftkafka.console.lag import reports_of
+from raftkafka.console.group_figures import report_of
+from raftkafka.console.own_broker import partition_of
+from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.configs import ResourceType
-from raftkafka.model.api.share_fetch import FAILURE_TEXT_MAX_BYTES, FAILURE_TYPE_MAX_BYTES
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced_rows
-from raftkafka.record.iterate import Record
-from raftkafka.schemas.decoder import DecodedRecord
 
 RANGES_MAX: Final = 500
-LETTERS_MAX: Final = 50
-SCANNED_MAX: Final = 1_000
-"""Records of the dead-letter topic that one request reads."""
-_SHOWN_BYTES: Final = 200
+REDRIVEN_MAX: Final = 1_000
+"""Records of the dead-letter topic that one request of a redrive reads."""
+
+_SeenTopic = Annotated[str | None, Size(1, 100), Says("refused with 409 unless the dead-letter topic has this id")]
 
 
 @frozen
@@ -69,31 +69,22 @@ class UnfinishedRanges:
     records: tuple[RecordRange, ...]
     blocked: tuple[BlockedPartition, ...]
     truncated: bool
+    complete: Annotated[bool, Says("false if the leader of a partition is missing or did not answer")]
     accounts: Annotated[tuple[PartitionAccount, ...], Says("of the partitions with lost or waiting records")]
 
 
 @frozen
-class Letter:
-    """A dead letter. `partition` and `offset` are its place in the dead-letter topic."""
+class OneLetter:
+    """Its place in the dead-letter topic."""
 
-    partition: int
-    offset: int
-    timestamp_ms: int
-    source_topic: str | None
-    source_partition: int | None
-    source_offset: int | None
-    delivery_count: int | None
-    cause: str
-    key: Text | Binary | None
-    value: Text | Binary | None
-    error_type: Annotated[str | None, Says("of the last attempt; null unless the worker has reported it")]
-    error_text: str | None
+    partition: Annotated[int, Range(0, INT32_MAX)]
+    offset: Natural
+    topic_id: _SeenTopic = None
 
 
 @frozen
-class Letters:
-    topic: Annotated[str | None, Says("null if the group has no dead-letter topic")]
-    letters: Annotated[tuple[Letter, ...], Says("at most 50, from the first 1,000 records that no redrive has passed")]
+class SentLetter:
+    retry_topic: str
 
 
 @frozen
@@ -106,6 +97,8 @@ class RedriveEnd:
 class Redrive:
     dry_run: Annotated[bool, Says("preview the result without applying it")] = False
     until: Annotated[tuple[RedriveEnd, ...] | None, Size(0, 10_000), Says("`ends` of the previous response")] = None
+    after: After = None
+    topic_id: _SeenTopic = None
 
 
 @frozen
@@ -125,10 +118,14 @@ class SkippedLetter:
 @frozen
 class Redriven:
     topic: str
+    topic_id: str
     sent: tuple[SentRecords, ...]
-    skipped: Annotated[tuple[SkippedLetter, ...], Says("these cannot be sent back, and stay in the dead-letter topic")]
+    skipped: Annotated[
+        tuple[SkippedLetter, ...], Says("these cannot be sent back. They stay in the topic, and no longer wait")
+    ]
     ends: tuple[RedriveEnd, ...]
     end_reached: Annotated[bool, Says("one request reads at most 1,000 letters")]
+    next: Annotated[str | None, Says("the `after` with which a dry run continues; null at the end")]
     retry_topics: Annotated[tuple[str, ...], Says("where the records go; Kafka's clients must subscribe to them")]
 
 
@@ -137,54 +134,52 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/groups/{group}/records", "The records that a share group has begun and not finished")
 async def get_records(call: Call[NoQuery, None]) -> UnfinishedRanges:
-    context, name = call.context, call.path["group"]
-    await _check_share_group(context, name)
-    admin = await context.admin()
-    for report in await reports_of(context.broker, admin, [name]):
-        found, is_all = await unfinished_of(admin, report, rows_max=RANGES_MAX)
-        return await in_slices(_ranges, found, is_all, await accounts_of(admin, report, found))
-    return UnfinishedRanges(records=(), blocked=(), truncated=False, accounts=())
+    context, admin = call.context, await call.context.admin()
+    report = await report_of(context.broker, admin, await _share_group(context, call.path["group"]))
+    found, is_all = await unfinished_of(admin, report, rows_max=RANGES_MAX)
+    accounts = await accounts_of(admin, report, found)
+    is_complete = all(each.lag is not None or each.current_offset is None for each in report.partitions)
+    return await in_slices(_ranges, found, accounts, is_all=is_all, is_complete=is_complete)
 
 
-@ROUTES.add("GET", "/groups/{group}/dead-letters", "The first dead letters of a share group that were not sent back")
-async def get_dead_letters(call: Call[NoQuery, None]) -> Letters:
-    context, name = call.context, call.path["group"]
-    await _check_share_group(context, name)
-    if (topic := await _letters_topic(context, name)) is None:
-        return Letters(topic=None, letters=())
+@ROUTES.add("GET", "/groups/{group}/dead-letters", "A page of the dead letters of a share group")
+async def get_dead_letters(call: Call[LettersQuery, None]) -> Letters:
+    if (topic := await _letters_topic(call.context, call.path["group"])) is None:
+        return Letters(topic=None, topic_id=None, letters=(), next=None)
+    return await letters_page(call.context, call.path["group"], topic, call.query)
+
+
+@ROUTES.add("POST", "/groups/{group}/dead-letters/send", "Send one dead letter back to its share group")
+async def send_dead_letter(call: Call[NoQuery, OneLetter]) -> SentLetter:
+    context, name, wanted = call.context, call.path["group"], call.body
+    topic = await _seen_topic(context, name, wanted.topic_id)
+    place = TopicPartition(topic.name, partition_of(topic, wanted.partition).partition)
     admin = await context.admin()
-    shown: list[Letter] = []
-    async with context.workload.whole_reads, aclosing(admin.dead_letters(name, topic, SCANNED_MAX)) as letters:
-        async for each in letters:
-            record = Record(each.offset, each.timestamp_ms, each.key, each.value, tuple(each.headers))
-            (parts,) = await decoded(context, topic if each.source is None else each.source.topic, [record], 0)
-            shown.append(_letter(each, parts))
-            if len(shown) == LETTERS_MAX:
-                break
-    return Letters(topic=topic, letters=tuple(shown))
+    async with context.workload.whole_reads:
+        if (letter := await read_letter(admin, name, place, wanted.offset)) is None:
+            text = f"offset {wanted.offset} of {place} is no dead letter of group {name!r}"
+            raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, text)
+        if (retry_topic := await send_if_waiting(admin, name, letter)) is None:
+            text = "this letter no longer waits: it was sent back, skipped or discarded"
+            raise HttpError(HTTPStatus.CONFLICT, "LETTER_SETTLED", text)
+    return SentLetter(retry_topic=retry_topic)
 
 
 @ROUTES.add("POST", "/groups/{group}/redrive", "Send dead letters back to their share group")
 async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
     context, name, wanted = call.context, call.path["group"], call.body
-    await _check_share_group(context, name)
-    until: Mapping[int, int] | None = None
-    if wanted.until is not None:
-        until = {each.partition: each.offset for each in wanted.until}
+    if wanted.after is not None and not wanted.dry_run:
+        raise bad_request("body.after: only a dry run can leave out letters")
+    topic = await _seen_topic(context, name, wanted.topic_id)
+    until = None if wanted.until is None else {each.partition: each.offset for each in wanted.until}
     admin = await context.admin()
     async with context.workload.whole_reads:
-        done = await admin.redrive_dead_letters(
-            name,
-            topic=await _letters_topic(context, name),
-            dry_run=wanted.dry_run,
-            on_skipped=(lambda _: None)
-            if wanted.dry_run
-            else None,  # the node's log keeps them if the response is lost
-            scan_limit=SCANNED_MAX,
-            until=until,
-        )
+        waiting = await admin.waiting_letters(name, topic.name, until, are_sent=True)
+        seek(waiting, topic, wanted.after)
+        done = await admin.redrive(waiting, dry_run=wanted.dry_run, scan_limit=REDRIVEN_MAX)
     return Redriven(
         topic=done.topic,
+        topic_id=topic.topic_id.hex(),
         sent=tuple([SentRecords(topic=at.topic, partition=at.partition, records=n) for at, n in done.sent.items()]),
         skipped=tuple(
             SkippedLetter(partition=each.partition.partition, offset=each.offset, reason=each.reason)
@@ -192,27 +187,42 @@ async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
         ),
         ends=tuple([RedriveEnd(partition=partition, offset=offset) for partition, offset in done.ends.items()]),
         end_reached=done.is_complete,
+        next=cursor(waiting, topic),
         retry_topics=done.retry_topics,
     )
 
 
-async def _check_share_group(context: Context, name: str) -> None:
-    if (await known_group(context, name)).group_type != SHARE:
+async def _share_group(context: Context, name: str) -> GroupDescription:
+    if (group := await known_group(context, name)).group_type != SHARE:
         raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"group {name!r} is not a share group")
+    return group
 
 
-async def _letters_topic(context: Context, name: str) -> str | None:
-    """Raises HttpError if the topic does not exist, or ApiError if the caller lacks a right."""
+async def _letters_topic(context: Context, name: str) -> TopicMetadata | None:
+    """Raises HttpError if the topic does not exist, or ApiError if the group does not or the caller lacks a right."""
+    await _share_group(context, name)
     configs = await context.broker.configs(name, (TOPIC_CONFIG,), kind=ResourceType.GROUP)
     if configs is None:
         raise ApiError(ErrorCode.GROUP_AUTHORIZATION_FAILED, f"not authorized for the configs of group {name!r}")
-    if not (topic := next((each.value for each in configs), None)):
+    if not (configured := next((each.value for each in configs), None)):
         return None
-    await context.broker.admit_to_records(await context.broker.topic(topic))
+    topic = await context.broker.topic(configured)
+    await context.broker.admit_to_records(topic)
     return topic
 
 
-def _ranges(found: Unfinished, is_all: bool, accounts: Accounts) -> UnfinishedRanges:
+async def _seen_topic(context: Context, name: str, topic_id: str | None) -> TopicMetadata:
+    """As `_letters_topic`, for a step on the letters that the caller has seen in the topic with this id."""
+    topic = await _letters_topic(context, name)
+    if topic_id is not None and (topic is None or topic.topic_id.hex() != topic_id):
+        text = f"the dead-letter topic of group {name!r} has changed. Look at its letters again"
+        raise HttpError(HTTPStatus.CONFLICT, "TOPIC_CHANGED", text)
+    if topic is None:
+        raise ApiError(ErrorCode.INVALID_CONFIG, f"group {name!r} has no dead-letter topic: {TOPIC_CONFIG} is not set")
+    return topic
+
+
+def _ranges(found: Unfinished, accounts: Accounts, *, is_all: bool, is_complete: bool) -> UnfinishedRanges:
     rows = [(place, each) for place, partition in found.items() for each in partition.unfinished]
     records = [
         RecordRange(
@@ -236,28 +246,11 @@ def _ranges(found: Unfinished, is_all: bool, accounts: Accounts) -> UnfinishedRa
         records=tuple(records),
         blocked=tuple(blocked),
         truncated=not is_all or len(rows) > RANGES_MAX,
+        complete=is_complete,
         accounts=tuple(
             [
                 PartitionAccount(topic=place.topic, partition=place.partition, **each._asdict())
                 for place, each in sliced_rows(list(accounts.items()))
             ]
         ),
-    )
-
-
-def _letter(letter: DeadLetter, parts: DecodedRecord) -> Letter:
-    return Letter(
-        partition=letter.partition.partition,
-        offset=letter.offset,
-        timestamp_ms=letter.timestamp_ms,
-        source_topic=None if letter.source is None else letter.source.topic,
-        source_partition=None if letter.source is None else letter.source.partition,
-        source_offset=letter.source_offset,
-        delivery_count=letter.delivery_count,
-        cause=letter.cause[:_SHOWN_BYTES],
-        key=content(letter.key, _SHOWN_BYTES, parts.key),
-        value=content(letter.value, _SHOWN_BYTES, parts.value),
-        # Any client that may write to the topic can choose these headers.
-        error_type=letter.error_type and letter.error_type[:FAILURE_TYPE_MAX_BYTES],
-        error_text=letter.error_text and letter.error_text[:FAILURE_TEXT_MAX_BYTES],
     )

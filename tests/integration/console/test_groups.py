@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from urllib.parse import quote
 
 import pytest
@@ -156,3 +157,49 @@ async def test_a_group_with_the_consumer_protocol_shows_who_waits_for_whom(visit
             assert "Target" in await visitor.page.get_by_role("grid", name="Members").inner_text()
             await admin.remove_members_from_consumer_group("stuck", None)
             await holdups.wait_for(state="detached")
+
+
+async def test_the_reset_dialog_checks_its_fields_and_applies_only_what_it_shows(visitor: Visitor) -> None:
+    page = visitor.page
+    for topic in ("left", "right"):
+        await written(visitor, topic)
+        await commit(visitor, "two-handed", topic, 7, 8)
+    async with Consumer(
+        visitor.cluster.bootstrap, group_id="two-handed", group_instance_id="pod-7", enable_auto_commit=False
+    ) as consumer:
+        consumer.subscribe(["left"])
+        await eventually(lambda: _polled(consumer), "the consumer is a member")
+        await visitor.open("/groups/two-handed")
+        assert (await visitor.row("Offsets", "left-0").inner_text()).split()[-1] == "pod-7"
+        await visitor.button("Reset offsets").click()
+        await page.get_by_text("1 member is active").wait_for()
+    async with Admin(visitor.cluster.bootstrap) as admin:
+        await admin.remove_members_from_consumer_group("two-handed", None)
+    await page.get_by_text("1 member is active").wait_for(state="detached")
+
+    await visitor.dialog_button("Preview").click()
+    for key in ("left-1", "right-1"):
+        await visitor.row("Preview", key).wait_for()
+    for target, label in (("offset", "Offset"), ("timestamp_ms", "Time")):
+        await page.get_by_label("Move to").select_option(target)
+        field = page.locator("dialog").get_by_label(label, exact=True)
+        assert re.fullmatch(r"0|[\d-]{10}T[\d:]{8}[+-]\d\d:\d\d", await field.input_value())
+        await field.fill("")
+        await visitor.dialog_button("Preview").click()
+        await page.locator("dialog .problem", has_text=label).wait_for()
+
+    await page.get_by_label("Move to").select_option("latest")
+    await page.locator("dialog").get_by_label("Topic", exact=True).fill("left")
+
+    async def edit_meanwhile(route) -> None:
+        await page.locator("dialog").get_by_label("Partitions", exact=True).fill("1")
+        await route.continue_()
+
+    await page.route("**/reset", edit_meanwhile, times=1)
+    await visitor.dialog_button("Preview").click()
+    await page.get_by_text("The offsets in right stay as they are.").wait_for()
+    async with Producer(visitor.cluster.bootstrap) as producer:
+        await producer.send_and_wait("left", b"late", partition=1)
+    await visitor.dialog_button("Apply").click()
+    await visitor.says("The offsets in right were not changed.")
+    assert await committed(visitor, "two-handed", "left") == [7, RECORDS]

@@ -37,6 +37,7 @@ async def test_jobs_are_listed_retried_and_cancelled(browser, tmp_path) -> None:
             await consumer.run(reject)
         await visitor.enter(viewport={"width": 1280, "height": 900})
 
+        visitor.expected_statuses = {404}
         await visitor.open("/jobs")
         dead = visitor.row("Jobs", "0 failed")
         await dead.get_by_text(f"RejectRecord: no bank {MARKUP}").wait_for()
@@ -48,6 +49,12 @@ async def test_jobs_are_listed_retried_and_cancelled(browser, tmp_path) -> None:
         await visitor.screenshot("dead")
         await visitor.dialog_button("Retry").click()
         await visitor.says("Job failed will run again.")
+
+        await visitor.open("/jobs?queue=gone&state=delayed&after=nonsense")
+        await visitor.page.get_by_text("There is no queue “gone”.").wait_for()
+        await visitor.page.get_by_label("Queue").select_option("default")
+        await visitor.row("Jobs", "0 later").wait_for()
+        assert visitor.page.url.endswith("#/jobs?queue=default&state=delayed")
 
         await visitor.button("Find a job").click()
         await visitor.fill("Id", "later")

@@ -18,6 +18,6 @@ export async function groupConfigs(id, shared, signal) {
     say(t("configs.saved", { name: row.name }));
     line.refresh();
   })) });
-  const line = await keepFresh(signal, async () => table.setRows((await get(path, {}, signal)).configs.filter(matters)), { touches: () => false });
+  const line = await keepFresh(signal, async () => table.setRows((await get(path, {}, signal)).configs.filter(matters)));
   return card(t("configs"), h("div", {}, line, table.element), { inside: false, note: shared ? null : t("group.configs.note") });
 }

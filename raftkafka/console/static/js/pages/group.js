@@ -1,25 +1,28 @@
 // One group: lag over time, assignments, offsets and offset reset.
 
 import { button, card, countTile, head, nodeTile, tile, topicLink } from "../components/parts.js";
-import { deadLetters, unfinishedRecords } from "../components/share_group.js";
-import { del, get, segment } from "../api.js";
+import { get, segment } from "../api.js";
 import { h, put } from "../dom.js";
 import { Chart } from "../components/chart.js";
 import { Table } from "../components/table.js";
-import { confirmByName } from "../components/dialog.js";
-import { go } from "../router.js";
+import { deadLetters } from "../components/dead_letters.js";
+import { deleteGroup } from "../components/group_deletion.js";
 import { groupConfigs } from "../components/group_configs.js";
 import { groupState } from "./groups.js";
 import { keepFresh } from "../fresh.js";
-import { number, short, time } from "../format.js";
+import { number, short, zonedTime } from "../format.js";
+import { reopen } from "../router.js";
 import { resetOffsets } from "../components/reset.js";
-import { say } from "../components/notice.js";
 import { t } from "../i18n/texts.js";
+import { unfinishedRecords } from "../components/share_group.js";
 
 const LINES = 4; // as many topics as there are colours; the rest is in the total
 const WINDOW_MS = 900_000;
 const SAMPLES_MS = 2_000;
 const LEFT_EPOCH = -2; // a static member that has left and keeps its partitions
+
+const isShared = (group) => group.type === "share";
+const nameOf = (member) => member.instance_id ?? member.member_id;
 
 export async function open({ root, params, signal, title }) {
   const id = params.group;
@@ -37,34 +40,49 @@ export async function open({ root, params, signal, title }) {
   const offsetTable = (shared) => new Table({ label: t("offsets"), key: (row) => `${row.topic}-${row.partition}`, columns: offsetColumns(shared), short: shared, sorted: { name: "lag", down: true }, empty: t("group.no_offsets") });
   const chart = h("div");
   let drawn = null;
+  const notes = h("div.maybe");
+  let resetting = null;
   const line = await keepFresh(signal, async () => {
     const [now, lag] = await Promise.all([get(base, {}, signal), get(`${base}/lag`, { since_ms: Date.now() - WINDOW_MS }, signal)]);
+    if (group !== null && isShared(now) !== isShared(group)) { // it was deleted, and another has its name
+      if (!signal.aborted) reopen();
+      return;
+    }
     if (now.type !== group?.type) put(membersBox, members[now.type].element);
     if (Boolean(now.holdups.length) !== holdupsBox.contains(holdupsCard)) put(holdupsBox, now.holdups.length ? holdupsCard : null);
     group = now;
     put(tiles, tilesOf(group));
+    put(notes, notesOf(group));
+    resetting?.follow(group);
     members[group.type].setRows(group.members);
     holdups.setRows(group.holdups);
-    offsets ??= offsetTable(group.type === "share");
-    offsets.setRows(group.offsets);
+    offsets ??= offsetTable(isShared(group));
+    const names = new Map(group.members.map((each) => [each.member_id, nameOf(each)]));
+    offsets.setRows(group.offsets.map((each) => ({ ...each, owner: names.get(each.member_id) ?? each.member_id })));
     drawn = drawLag(chart, drawn, lag.samples, signal);
   }, { every_ms: SAMPLES_MS });
-  const shared = group.type === "share";
+  const shared = isShared(group);
   const [configs, ...queue] = await Promise.all([groupConfigs(id, shared, signal), ...(shared ? [unfinishedRecords(base, signal), deadLetters(id, base, signal)] : [])]);
   put(root, head(id, {
     trail: [[t("nav.groups"), "/groups"]],
     actions: [
-      button(t("reset.action"), () => resetOffsets(group, () => line.refresh())),
-      button(t("delete"), () => confirmByName({
-        title: t("group.delete"), text: t(shared ? "share.delete.text" : "group.delete.text"), name: id, label: t("type_name"), action: t("delete"),
-        run: async () => {
-          await del(base, { confirm: id });
-          say(t("group.deleted", { name: id }));
-          go("/groups");
-        },
-      }), { kind: "danger" }),
+      button(t("reset.action"), () => {
+        resetting = resetOffsets(group, () => line.refresh());
+      }),
+      button(t("delete"), () => deleteGroup(group), { kind: "danger" }),
     ],
-  }), line, tiles, holdupsBox, card(t("group.lag"), chart), card(t("members"), membersBox, { inside: false }), card(t("offsets"), offsets.element, { inside: false }), queue, configs);
+  }), line, tiles, notes, holdupsBox, card(t("group.lag"), chart), card(t("members"), membersBox, { inside: false }), card(t("offsets"), offsets.element, { inside: false }), queue, configs);
+}
+
+function notesOf({ progress_of, total_lag, offsets }) {
+  const count = (is) => offsets.filter(is).length;
+  const uncommitted = count((each) => each.committed === null && each.latest !== 0);
+  const unanswered = count((each) => each.committed !== null && each.lag === null);
+  const why = [uncommitted ? t("group.lag.uncommitted", { count: uncommitted }) : null, unanswered ? t("group.lag.unanswered", { count: unanswered }) : null].filter(Boolean);
+  return [
+    progress_of === null ? null : t("group.progress", { owner: progress_of }),
+    total_lag === null ? [t("group.lag.unknown"), ...(why.length ? why : [t("group.no_offsets")])].join(" ") : null,
+  ].filter(Boolean).map((text) => h("p.muted", {}, text));
 }
 
 function tilesOf(group) {
@@ -95,7 +113,7 @@ function drawLag(box, drawn, samples, signal) {
 
 function memberColumns() {
   return [
-    { name: "member", title: t("member"), width: "minmax(120px, 1.4fr)", mono: true, show: (row) => row.instance_id ?? row.member_id, sort: (row) => row.member_id },
+    { name: "member", title: t("member"), width: "minmax(120px, 1.4fr)", mono: true, show: (row) => h("span", { title: row.member_id }, nameOf(row)), sort: nameOf },
     { name: "client", title: t("client"), width: "minmax(90px, .8fr)", show: (row) => [row.client_id, row.software].filter(Boolean).join(" · ") || "–", sort: (row) => row.client_id },
     { name: "host", title: t("host"), width: "minmax(90px, .7fr)", mono: true, show: (row) => row.host || "–", sort: (row) => row.host },
     { name: "owns", title: t("owns"), width: "minmax(120px, 2.4fr)", show: (row) => listed(row.partitions) },
@@ -106,7 +124,7 @@ function memberColumns() {
 function progressColumns() {
   return [
     { name: "target", title: t("group.target"), width: "minmax(100px, 1.6fr)", show: (row) => listed(row.target) },
-    { name: "epoch", title: t("group.epoch"), right: true, width: "72px", show: (row) => (row.epoch === LEFT_EPOCH ? t("group.left") : number(row.epoch)), sort: (row) => row.epoch ?? 0 },
+    { name: "epoch", title: t("group.epoch"), right: true, width: "72px", show: (row) => (row.epoch === LEFT_EPOCH ? t("group.left") : number(row.epoch)), sort: (row) => row.epoch },
     { name: "protocol", title: t("protocol"), width: "90px", show: (row) => row.protocol, sort: (row) => row.protocol },
   ];
 }
@@ -114,21 +132,21 @@ function progressColumns() {
 function holdupColumns(current) {
   const name = (id) => {
     const member = current().members.find(({ member_id }) => member_id === id);
-    return member ? [member.client_id, member.instance_id ?? id].filter(Boolean).join(" · ") : "–";
+    return member ? [member.client_id, nameOf(member)].filter(Boolean).join(" · ") : "–";
   };
   return [
     { name: "member", title: t("member"), width: "minmax(100px, 1.4fr)", show: (row) => name(row.member_id), sort: (row) => row.member_id },
     { name: "partitions", title: t("group.holds"), width: "minmax(100px, 1.2fr)", show: (row) => listed(row.partitions) },
     { name: "cause", title: t("group.cause"), width: "minmax(100px, 1.4fr)", show: (row) => t(`group.cause.${row.cause}`) },
     { name: "waiting", title: t("group.waiting"), width: "minmax(100px, 1.4fr)", show: (row) => name(row.waiting_member_id) },
-    { name: "removal", title: t("group.removal"), width: "minmax(100px, 1fr)", show: (row) => (row.removal_time_ms === null ? "–" : time(row.removal_time_ms)) },
+    { name: "removal", title: t("group.removal"), width: "minmax(100px, 1fr)", show: (row) => (row.removal_time_ms === null ? "–" : zonedTime(row.removal_time_ms)) },
   ];
 }
 
 /** orders 0, 1, 2 · audit 4 */
 function listed(partitions) {
   if (!partitions.length) return t("none");
-  const by_topic = Map.groupBy ? Map.groupBy(partitions, ({ topic }) => topic) : partitions.reduce((map, each) => map.set(each.topic, [...(map.get(each.topic) ?? []), each]), new Map());
+  const by_topic = Map.groupBy(partitions, ({ topic }) => topic);
   return [...by_topic].map(([topic, list]) => `${topic} ${list.map(({ partition }) => partition).sort((one, other) => one - other).join(", ")}`).join(" · ");
 }
 
@@ -137,9 +155,9 @@ function offsetColumns(shared) {
   return [
     { name: "topic", title: t("topic"), width: "minmax(100px, 1.6fr)", show: (row) => topicLink(row.topic), sort: (row) => row.topic },
     { name: "partition", title: t("partition"), right: true, width: "68px", show: (row) => number(row.partition), sort: (row) => row.partition },
-    { name: "committed", title: t(shared ? "share.start" : "committed"), right: true, width: "minmax(70px, 110px)", show: (row) => number(row.committed), sort: (row) => row.committed ?? -1 },
+    { name: "committed", title: t(shared ? "share.start" : "committed"), right: true, width: "minmax(70px, 110px)", show: (row) => number(row.committed), sort: (row) => row.committed },
     { name: "latest", title: t("latest"), right: true, width: "minmax(70px, 110px)", show: (row) => number(row.latest), sort: (row) => row.latest },
-    { name: "lag", title: t("lag"), right: true, width: "minmax(60px, 100px)", show: (row) => number(row.lag), sort: (row) => row.lag ?? -1 },
-    { name: "member", title: t("owner"), width: "minmax(100px, 1.2fr)", mono: true, show: (row) => row.member_id ?? "–", sort: (row) => row.member_id ?? "" },
+    { name: "lag", title: t("lag"), right: true, width: "minmax(60px, 100px)", show: (row) => number(row.lag), sort: (row) => row.lag },
+    { name: "member", title: t("owner"), width: "minmax(100px, 1.2fr)", mono: true, show: (row) => row.owner ?? "–", sort: (row) => row.owner },
   ].filter(({ name }) => !shared || name !== "member");
 }
