@@ -9,6 +9,7 @@ from typing import Annotated, Final
 
 from raftkafka.client.admin.config_losses import may_delete, why_records_go
 from raftkafka.client.admin.configs import ConfigResource
+from raftkafka.client.admin.letters_topic import check_letters_topic
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.errors import HttpError, bad_request
 from raftkafka.console.api.routes import Call, NoQuery, Routes
@@ -166,6 +167,7 @@ async def alter_configs(call: Call[NoQuery, AlterConfigs], resource: ConfigResou
     """Change the configs of a topic or a group, and wait until this node shows the change."""
     context, changes = call.context, _changes(call.body)
     admin = await context.admin()
+    await check_letters_topic(admin, resource, changes)
     await admin.alter_configs({resource: changes})
 
     async def is_shown() -> bool:
