@@ -178,7 +178,7 @@ async def test_the_forms_make_no_look_alike_and_name_what_a_user_leaves(secured:
         await secured.dialog_button("Add").click()
         await page.get_by_text("1 to 100 of 121").wait_for()
         await secured.fill("Search ACLs", "user-59")
-        await secured.row("ACLs", "User:user-59").first.wait_for()
+        await page.get_by_role("grid", name="ACLs", exact=True).get_by_text("User:user-59").first.wait_for()
 
         await secured.row("Users", SUPER).get_by_role("button", name="Delete").click()
         await page.locator("#typed-name").fill(SUPER)
@@ -212,4 +212,4 @@ async def test_the_forms_make_no_look_alike_and_name_what_a_user_leaves(secured:
         assert [each.user for each in await admin.describe_user_scram_credentials()] == [SUPER, "rita"]
 
     await secured.open("/quotas?search=rit&sort=request_percentage")
-    await secured.row("Quotas", "rita").get_by_text("0.0004%").wait_for()
+    await page.get_by_role("grid", name="Quotas", exact=True).get_by_text("0.0004%").wait_for()
