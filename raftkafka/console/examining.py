@@ -1,8 +1,9 @@
-"""Turns records into messages: decodes them, applies a filter, and marks their transactions."""
+"""Turns records into messages: decodes them, applies a filter, and marks their transactions and deliveries."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.turns import in_slices
@@ -10,6 +11,7 @@ from raftkafka.client.consumer.marking import MarkingConsumer
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.contents import HEADERS_SHOWN_MAX, message
 from raftkafka.console.context import Context
+from raftkafka.console.deliveries import deliveries, due_ms_of
 from raftkafka.console.lanes import Seen
 from raftkafka.console.matching import DECODED_BYTES_MAX, Filter
 from raftkafka.model.slices import sliced, sliced_rows
@@ -31,6 +33,7 @@ async def examine(
     context: Context,
     consumer: MarkingConsumer,
     wanted: Filter,
+    is_schedule: bool,
 ) -> list[Seen]:
     """The next portion of a cursor over the batches of the consumer's last poll. Raises ApiError."""
     async with context.workload.portion(partition, cursor, which) as portion:
@@ -41,14 +44,21 @@ async def examine(
         verdicts = {each.offset: await wanted.verdict(each, parts, context.sandbox) for each, parts in pairs}
         if searches_headers:
             verdicts |= {offset: verdicts[offset] or None for offset in omitted}
+        if is_schedule:  # the broker's notes are no messages
+            verdicts |= await in_slices(
+                lambda: {each.offset: False for each in sliced(records) if due_ms_of(each) is None}
+            )
         matches = [each for each in verdicts if verdicts[each]]
         marks = await consumer.marks(partition, consumer.writers(partition, matches))
+        delayed = [each for each in records if is_schedule and verdicts[each.offset] and each.offset not in marks]
+        outcomes = await deliveries(context, partition, delayed) if delayed else {}
 
         def seen(record: Record, parts: DecodedRecord) -> Seen:
             if not (verdict := verdicts[record.offset]):
                 return Seen(record, None, is_undecoded=verdict is None)
             mark, unread = marks.get(record.offset), omitted.get(record.offset, 0)
-            return Seen(record, message(partition.partition, record, parts, mark, unread))
+            shown = message(partition.partition, record, parts, mark, unread)
+            return Seen(record, replace(shown, delivery=outcomes.get(record.offset)) if outcomes else shown)
 
         return await in_slices(lambda: [seen(*each) for each in sliced(pairs)])
 

@@ -40,6 +40,7 @@ _Unread = deque[tuple[TopicPartition, Cursor]]
 
 async def follow(context: Context, followed: Followed, wanted: Filter) -> AsyncIterator[Event | None]:
     now = asyncio.get_running_loop().time
+    is_schedule = followed.topic.name in context.broker.view.schedules_of(followed.topic.name)
     async with context.clients.consumer(FETCH_BYTES) as consumer, followed.read_by(consumer):
         without_leader: list[int] = []
         yield None
@@ -55,7 +56,15 @@ async def follow(context: Context, followed: Followed, wanted: Filter) -> AsyncI
             began, seen = now(), []
             if unread:
                 place, cursor = unread[0]
-                seen = await examine(place, cursor, Wanted(ROUND), context=context, consumer=consumer, wanted=wanted)
+                seen = await examine(
+                    place,
+                    cursor,
+                    Wanted(ROUND),
+                    context=context,
+                    consumer=consumer,
+                    wanted=wanted,
+                    is_schedule=is_schedule,
+                )
                 if cursor.batch is None:
                     unread.popleft()
             # The consumer may hold records from before a withdrawal, or from a new topic with the same name.

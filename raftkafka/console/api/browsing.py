@@ -95,6 +95,7 @@ async def _page(context: Context, name: str, query: MessagesQuery) -> Messages:
     if query.topic_id not in (None, topic.topic_id.hex()):
         raise HttpError(HTTPStatus.CONFLICT, ErrorCode.UNKNOWN_TOPIC_ID.name, f"{name} was deleted and created again")
     wanted = filter_of(query)
+    is_schedule = name in context.broker.view.schedules_of(name)
     given = await in_slices(_given, query.from_)
     partitions = partitions_of(topic, query.partition)
     if isinstance(given, dict):
@@ -113,7 +114,7 @@ async def _page(context: Context, name: str, query: MessagesQuery) -> Messages:
         await asyncio.sleep(0)  # each pass over thousands of partitions gets a turn of its own
         reading = Reading(
             consumer,
-            examine=partial(examine, context=context, consumer=consumer, wanted=wanted),
+            examine=partial(examine, context=context, consumer=consumer, wanted=wanted, is_schedule=is_schedule),
             budget=budget,
             starts=await _starts(consumer, given, earliest, latest, backward=query.backward),
             ends=ends,

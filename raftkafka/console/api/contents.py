@@ -10,6 +10,7 @@ from typing import Annotated, Final, Literal
 from raftkafka.client.consumer.marking import Mark
 from raftkafka.console.api.errors import bad_request
 from raftkafka.console.api.schema import Says
+from raftkafka.console.deliveries import Delivery
 from raftkafka.model.frozen import frozen
 from raftkafka.record.iterate import Record
 from raftkafka.schemas.decoder import Decoded, DecodedRecord
@@ -65,6 +66,9 @@ class Message:
     headers: Annotated[tuple[tuple[str, Text | Binary | None], ...], Says("in a list, at most a hundred")]
     transaction: Annotated[Mark | None, Says("null if it is committed, or not in a transaction")] = None
     headers_omitted: Annotated[int, Says("further headers; even a whole message has at most 100,000")] = 0
+    delivery: Annotated[
+        Delivery | None, Says("only in lists of a schedule's committed records; `ended` is delivered or cancelled")
+    ] = None
 
 
 def message(partition: int, record: Record, decoded: DecodedRecord, mark: Mark | None, unread: int = 0) -> Message:

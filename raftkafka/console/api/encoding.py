@@ -68,6 +68,7 @@ ROUTES: Final = Routes()
 async def get_topic_schemas(call: Call[TopicSchemasQuery, None]) -> TopicSchemas:
     topic = call.path["topic"]
     await call.context.broker.topic(topic)
+    topic = call.context.broker.view.schedules_of(topic).get(topic) or topic  # a schedule's records go to its target
     key, value = await asyncio.gather(
         _schema_of(call.context, f"{topic}-key", call.query.key_schema_id),
         _schema_of(call.context, f"{topic}-value", call.query.value_schema_id),

@@ -72,6 +72,7 @@ class NewMessage:
     key_message: _Exported = None
     value_message: _Exported = None
     transaction: _Exported = None
+    delivery: _Exported = None
 
 
 @frozen

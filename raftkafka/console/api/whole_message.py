@@ -33,7 +33,7 @@ def whole_message(
         yield f"{',' if at else ''}[{encode(name)},"
         yield from _part(raw, value)
         yield "]"
-    yield f'],"transaction":{encode(mark)},"headers_omitted":{unread}}}'
+    yield f'],"transaction":{encode(mark)},"headers_omitted":{unread},"delivery":null}}'
 
 
 def _part(raw: bytes | None, decoded: Decoded | None) -> Iterator[str]:

@@ -8,6 +8,7 @@ from typing import Any
 from raftkafka.client import Producer
 from tests.integration.console.message_grid import offsets
 from tests.support.console.browser import Visitor
+from tests.support.schedules import DAY_S, SCHEDULE, TARGET, schedule, until_waiting
 
 FIRST_MS = 1_700_000_000_000
 HOUR_MS = 3_600_000
@@ -101,9 +102,9 @@ async def test_a_write_is_as_typed_and_happens_once_although_its_answer_is_lost(
         await route.fetch()
         await route.abort()
 
-    await visitor.cluster.create_topic("typed", partitions=3)
+    await visitor.cluster.create_topic("as-typed", partitions=3)
     page, dialog = visitor.page, visitor.page.locator("dialog")
-    await visitor.open("/messages?topic=typed")
+    await visitor.open("/messages?topic=as-typed")
     await visitor.button("Produce message").click()
     await dialog.get_by_label("Partition", exact=True).select_option("1")
     await dialog.get_by_label("Key and value are").select_option("base64")
@@ -112,15 +113,28 @@ async def test_a_write_is_as_typed_and_happens_once_although_its_answer_is_lost(
     await dialog.get_by_text("Key must be Base64").wait_for()
     await visitor.fill("Key", "aw==")
     await visitor.fill("Headers", "trace=abcd")
-    await page.route(re.compile("/topics/typed/messages$"), lose_answer, times=1)
+    await page.route(re.compile("/topics/as-typed/messages$"), lose_answer, times=1)
     await visitor.dialog_button("Produce").click()
     await dialog.get_by_text("the message may be written").wait_for()
     await visitor.dialog_button("Produce").click()
     await visitor.row("Messages", "1-0").click()
-    [written] = await stored(visitor, "typed")
+    [written] = await stored(visitor, "as-typed")
     assert (written["key"]["text"], written["headers"][0][1]["text"]) == ("k", "abcd")
 
     await visitor.button("Send again…").click()
     assert await dialog.get_by_label("Partition", exact=True).input_value() == "1"
     await visitor.dialog_button("Send again").click()
-    await visitor.says("Written to typed, partition 1, at offset 1")
+    await visitor.says("Written to as-typed, partition 1, at offset 1")
+
+
+async def test_a_schedule_marks_a_cancelled_record_and_hides_the_brokers_notes(visitor: Visitor) -> None:
+    for name in (TARGET, SCHEDULE):
+        await visitor.cluster.create_topic(name)
+    await schedule(visitor.cluster, (b"kept", DAY_S), (b"dropped", DAY_S))
+    await until_waiting(visitor.cluster, 2)
+    await visitor.open("/topics")
+    cancel = f"/topics/{SCHEDULE}/partitions/0/scheduled/1/cancel"
+    await visitor.page.evaluate("async (path) => (await import('/js/api.js')).post(path)", cancel)
+    await visitor.open(f"/messages?topic={SCHEDULE}&from=earliest")
+    await visitor.page.get_by_text("2 messages, 3 scanned").wait_for()
+    assert await visitor.page.locator(".messages .grid .pill").all_inner_texts() == ["waiting", "cancelled"]

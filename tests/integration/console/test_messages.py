@@ -128,14 +128,14 @@ async def test_a_message_is_produced_and_a_client_reads_it(visitor: Visitor) -> 
 
 
 async def test_new_messages_appear_while_following(visitor: Visitor) -> None:
-    await written(visitor, "followed", 5)
-    await visitor.open("/messages?topic=followed")
+    await written(visitor, "followed-live", 5)
+    await visitor.open("/messages?topic=followed-live")
     await visitor.row("Messages", "0-4").wait_for()
     await visitor.button("Follow live").click()
     await visitor.page.get_by_text("waiting for new messages").wait_for()
     await visitor.row("Messages", "0-4").wait_for(state="detached")
     async with Producer(visitor.cluster.bootstrap) as producer:
-        await producer.send_and_wait("followed", b"live-value")
+        await producer.send_and_wait("followed-live", b"live-value")
     await visitor.row("Messages", "0-5").wait_for()
     await visitor.page.reload()
     await visitor.page.get_by_text("waiting for new messages").wait_for()

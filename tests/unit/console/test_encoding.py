@@ -49,8 +49,9 @@ def producer():
 @pytest.fixture
 def context(producer):
     clients = SimpleNamespace(writer=lambda: nullcontext(producer))
+    view = SimpleNamespace(schedules_of=lambda topic: {"later": "t"} if topic == "later" else {})
     return SimpleNamespace(
-        broker=AsyncMock(), clients=clients, registry=RegistryClient(registry), sandbox=InProcessSandbox()
+        broker=AsyncMock(view=view), clients=clients, registry=RegistryClient(registry), sandbox=InProcessSandbox()
     )
 
 
@@ -68,6 +69,7 @@ async def test_a_topic_has_its_own_subjects_or_those_of_its_messages(context):
     assert found.key == LatestSchema(subject="t-key", version=1, format="AVRO", messages=())
     assert found.value == LatestSchema(subject="t-value", version=3, format="PROTOBUF", messages=("p.A", "p.A.B"))
     assert (await schemas_of(context, "other", value_schema_id=1)).value == found.key
+    assert await schemas_of(context, "later") == found, "a schedule has the subjects of its target"
 
 
 async def test_only_a_missing_subject_or_registry_means_that_there_is_no_schema(context):

@@ -4,7 +4,7 @@ import { button } from "./parts.js";
 import { number, time, zone, zonedTime } from "../format.js";
 import { h, put } from "../dom.js";
 import { inFormsWords, searchForm } from "./search.js";
-import { preview, showMessage, transactionPill } from "./message.js";
+import { deliveryPill, preview, showMessage, transactionPill } from "./message.js";
 import { gapsOf, Reading } from "./reading.js";
 import { Following } from "./following.js";
 import { Table } from "./table.js";
@@ -170,7 +170,7 @@ function columns(patterns) {
     { name: "offset", title: t("offset"), right: true, width: "52px", show: (row) => number(row.offset) },
     { name: "time", title: `${t("time")} (${zone()})`, width: "160px", show: (row) => h("span.num", {}, time(row.timestamp_ms)) },
     { name: "key", title: t("key"), mono: true, cut: true, width: "minmax(110px, 1fr)", show: (row) => preview(row.key, patterns().key) },
-    { name: "value", title: t("value"), mono: true, cut: true, width: "minmax(110px, 5fr)", show: (row) => [transactionPill(row), schemaLink(row.value?.decoded), preview(row.value, patterns().value)] },
+    { name: "value", title: t("value"), mono: true, cut: true, width: "minmax(110px, 5fr)", show: (row) => [transactionPill(row), deliveryPill(row), schemaLink(row.value?.decoded), preview(row.value, patterns().value)] },
     { name: "headers", title: t("headers"), right: true, width: "56px", show: (row) => number(row.headers.length + row.headers_omitted) },
   ];
 }

@@ -30,6 +30,7 @@ const EXTRAS = Object.entries({
   key_message: ({ key }) => key?.decoded?.message ?? null,
   value_message: ({ value }) => value?.decoded?.message ?? null,
   transaction: ({ transaction }) => transaction ?? null,
+  delivery: ({ delivery }) => delivery ?? null,
   headers_omitted: ({ headers_omitted: count }) => count || null,
 });
 const extras = (messages) => EXTRAS.filter(([, read]) => messages.some((each) => read(each) !== null));

@@ -54,6 +54,7 @@ export class Following {
 
   #add(message) {
     this.arrived += 1;
+    message.delivery = null; // the stream does not tell when it changes
     if (this.#pending.push(message) >= MOST_ROWS) this.#settle(); // a hidden tab gets no frames
   }
 

@@ -28,6 +28,8 @@ export function preview(part, pattern = null) {
 
 export const transactionPill = ({ transaction }) => (transaction ? pill(t(`message.transaction.${transaction}`), transaction === "open" ? "warn" : "bad") : null);
 
+export const deliveryPill = ({ delivery }) => (delivery ? pill(t(`message.delivery.${delivery}`), delivery === "cancelled" ? "bad" : "") : null);
+
 /** Calls `onResent()` after the message is resent. `patterns`: what to mark in the key, the value and the headers. */
 export function showMessage(topic, message, onResent = () => {}, patterns = {}) {
   const value = h("div.stack");
@@ -53,6 +55,7 @@ export function showMessage(topic, message, onResent = () => {}, patterns = {}) 
         h("dt", {}, t("topic")), h("dd.mono", {}, topic),
         h("dt", {}, t("time")), h("dd.num", {}, zonedTime(message.timestamp_ms)),
         message.transaction ? [h("dt", {}, t("message.transaction")), h("dd", {}, transactionPill(message))] : null,
+        message.delivery ? [h("dt", {}, t("message.delivery")), h("dd", {}, deliveryPill(message))] : null,
         h("dt", {}, t("key")), h("dd", {}, origin(message.key), payload(message.key, patterns.key, !origin(message.key)), cutNote(message.key)),
         message.headers.map(([name, part]) => [h("dt.mono", {}, marked(name, patterns.headers)), h("dd", {}, payload(part, patterns.headers, true), cutNote(part))])),
       message.headers_omitted ? h("p.small.muted", {}, t("message.headers.omitted", { shown: number(message.headers_omitted) })) : null,
