@@ -44,7 +44,6 @@ class Groups:
 
 
 _LISTED: Final[Mapping[str, Callable[[Located], Any]]] = {
-    "id": attrgetter("group.group_id"),
     "state": attrgetter("group.group_state"),
     "type": attrgetter("group.group_type"),
     "protocol": attrgetter("group.protocol_type"),
@@ -59,7 +58,9 @@ async def group_list(context: Context, query: GroupsQuery) -> Groups:
     listed, is_complete = await located_groups(context.broker, admin)
 
     def in_order() -> list[Located]:
-        found = sorted([each for each in sliced(listed) if query.matches(each.group.group_id)], key=_LISTED["id"])
+        """Ids are in the order of `rk group list`. A natural order would cost more than the rest of a page."""
+        found = [each for each in sliced(listed) if not query.search or query.matches(each.group.group_id)]
+        found.sort(key=attrgetter("group.group_id"), reverse=query.descending and query.sort == "id")
         return query.ordered(found, _LISTED[query.sort]) if query.sort in _LISTED else found
 
     found = await in_slices(in_order)

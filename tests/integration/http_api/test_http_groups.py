@@ -72,7 +72,7 @@ async def test_any_of_many_groups_has_its_row_lag_and_chart_and_is_a_reader(admi
         await write(producer, topic, [b"v"] * 600)
     crowded, lonely = TopicPartition("crowded", 0), TopicPartition("lonely", 0)
     await admin.alter_consumer_group_offsets("crowd-519", {crowded: 81, lonely: 590})
-    await asyncio.gather(*[admin.alter_consumer_group_offsets(f"crowd-{n}", {crowded: 600 - n}) for n in range(519)])
+    await asyncio.gather(*[admin.alter_consumer_group_offsets(f"crowd-{n:03}", {crowded: 600 - n}) for n in range(519)])
     await admin.alter_consumer_group_offsets("crowd-new", {crowded: -1})
     await admin.alter_share_group_offsets("crowd-shared", {lonely: 595})
 
@@ -90,7 +90,7 @@ async def test_any_of_many_groups_has_its_row_lag_and_chart_and_is_a_reader(admi
     assert await listed("topic=lonely") == (2, [("crowd-519", 10), ("crowd-shared", 5)])
     assert (await browser.ask("GET", "/groups?topic=missing"))[0] == 404
     assert (await browser.get("/groups/crowd-new"))["total_lag"] is None
-    assert (await browser.get("/groups/crowd-99/lag"))["samples"][-1]["total_lag"] == 99
+    assert (await browser.get("/groups/crowd-099/lag"))["samples"][-1]["total_lag"] == 99
 
 
 async def test_a_reset_stores_the_previewed_offsets_of_all_topics_once_or_is_refused(admin, producer, browser):

@@ -13,7 +13,7 @@ import { t } from "../i18n/texts.js";
 const TARGETS = ["earliest", "latest", "offset", "timestamp_ms", "shift"];
 const HOUR_MS = 3_600_000;
 const PARTITION_MAX = 2 ** 31 - 1;
-const OFFSET_MAX = 2 ** 63 - 1_024; // the largest Number that is an int64
+const OFFSET_MAX = 2 ** 62;
 
 const topicsOf = (rows) => [...new Set(rows.map(({ topic }) => topic))].sort();
 
@@ -81,7 +81,7 @@ export function resetOffsets(group, onDone) {
     if (chosen === "timestamp_ms") return { timestamp_ms: moment(time) };
     if (chosen !== "offset" && chosen !== "shift") return { [chosen]: true };
     const value = whole(amount, { least: chosen === "offset" ? 0 : -Infinity });
-    return { [chosen]: Math.abs(value) > OFFSET_MAX ? whole(amount, { least: chosen === "offset" ? 0 : -OFFSET_MAX, most: OFFSET_MAX }) : value };
+    return { [chosen]: Math.abs(value) > OFFSET_MAX ? Math.sign(value) * OFFSET_MAX : value }; // either is beyond the log
   }
 
   function othersThan(offsets) {
@@ -118,10 +118,4 @@ export function resetOffsets(group, onDone) {
     say([t("reset.done", { group: group.id }), others ? t("reset.done.some", { topics: others }) : null].filter(Boolean).join(" "));
     onDone();
   }
-}
-
-/** What <input type=datetime-local> takes: local time without a zone. */
-export function localMoment(ms) {
-  const date = new Date(ms);
-  return new Date(ms - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }
