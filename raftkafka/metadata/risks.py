@@ -84,7 +84,7 @@ def assess(facts: ClusterFacts) -> Assessment:
     risks: dict[NodeId | None, list[Risk]] = defaultdict(list)
     for key in sliced(sorted(tallies, key=lambda key: (_URGENCY[key[1]], key[2:]))):
         risks[key[0]].append(tallies[key].risk(*key))
-    by_node = {node: tuple(risks[node]) for node in sorted(nodes.known)}
+    by_node: dict[int, tuple[Risk, ...]] = {node: tuple(risks[node]) for node in sorted(nodes.known)}
     return Assessment(risks=tuple(risks[None]), by_node=by_node, under_replicated=under_replicated)
 
 

@@ -165,7 +165,8 @@ def timeline(
 
     times = range(query.from_ms, query.to_ms + 1)
     past = [each for time_ms in sliced(sorted(by_time)) if time_ms in times for each in by_time[time_ms]]
-    incidents = sorted([*grouped(past), *[each for each in deleted if each.time_ms in times]], key=_start_ms)
+    incidents: list[list[Past] | Deletion] = [*grouped(past), *[each for each in deleted if each.time_ms in times]]
+    incidents.sort(key=_start_ms)
     end = min(
         len(incidents), max(query.limit, bisect_right(incidents, query.around_ms, key=_start_ms) + query.limit // 2)
     )

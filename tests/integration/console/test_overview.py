@@ -173,3 +173,20 @@ async def test_a_bad_address_is_answered_in_plain_words(visitor: Visitor) -> Non
     ):
         await visitor.open(path)
         await visitor.page.get_by_text(words).wait_for()
+
+
+async def test_a_user_without_rights_on_the_cluster_pages_through_her_groups(visitor: Visitor) -> None:
+    async def groups(route) -> None:
+        first = 100 if "offset=100" in route.request.url else 0
+        rows = [{"id": f"g{each}", "state": "Empty", "total_lag": None} for each in range(first, min(first + 100, 101))]
+        await route.fulfill(json={"total": 101, "complete": True, "groups": rows})
+
+    denied = {"error": {"code": "CLUSTER_AUTHORIZATION_FAILED", "message": ""}}
+    visitor.expected_statuses.add(403)
+    await visitor.page.route("**/api/v1/cluster?*", lambda route: route.fulfill(status=403, json=denied))
+    await visitor.page.route("**/api/v1/groups?*", groups)
+    await visitor.open("/")
+    await visitor.card("Consumer groups").get_by_role("button", name="Next").click()
+    await visitor.row("Consumer groups", "g100").wait_for()
+    await visitor.page.reload()
+    await visitor.card("Consumer groups").get_by_text("101 to 101 of 101").wait_for()
