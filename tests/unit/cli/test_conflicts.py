@@ -100,7 +100,7 @@ def test_a_conflict_is_wrong_usage(no_requests, line, message):
         ("lint node --fix --dry-run --secret-file s", "--secret-file has no effect"),
         ("lint node --fix --dry-run --certs c", "--certs has no effect"),
         ("log dump 00000000000000000000.index --offset 3", "only to .log files"),
-        ("config set --user User:a producer_byte_rate=1", "logs in as 'User:a'"),
+        ("config set --user user:a producer_byte_rate=1", "logs in as 'user:a'"),
         ("acl deny read --user user:a --topic t", "logs in as 'user:a'"),
         ("acl deny read --user a,b --topic t", "is one name"),
         ("acl deny read --user a --group hr*", "not a wildcard"),

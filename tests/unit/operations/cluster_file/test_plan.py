@@ -265,3 +265,20 @@ def test_password_files(tmp_path, encoding):
     for name, words in (("empty", "is empty"), ("missing", "No such file"), ("../u", "can have this name")):
         with pytest.raises(ValueError, match=words):
             passwords.of(name, User(mechanisms={}))
+
+
+LETTERS = "groups: {g: {configs: {errors.deadletterqueue.topic.name: '%s'}}}"
+
+
+@pytest.mark.parametrize(
+    ("after", "mistake"),
+    [
+        ("users: {'rita ': {password-env: P}}", "begins or ends with a space"),
+        (acls("User:bob deny read topic t"), "is a principal"),
+        (LETTERS % "dlq.a b", "is illegal"),
+        (LETTERS % "dlq.g" + "\ntopics: {dlq.g: {}}", "lacks the config"),
+    ],
+)
+def test_a_look_alike_or_an_unsuitable_topic_for_letters_is_a_mistake(after, mistake):
+    (found,) = planned("users: {}\nacls: []", after).mistakes
+    assert mistake in found.text
