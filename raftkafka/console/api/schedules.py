@@ -28,11 +28,17 @@ from raftkafka.console.scattered import read_at
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.model.slices import sliced
+from raftkafka.record.iterate import Record
 
 NEXT_RECORDS: Final = 20
 SEARCH_STEPS: Final = (1_000, 19_000)
 """A request searches so many records, step by step until its page is full. Each step may read the whole log."""
-_SHOWN_BYTES: Final = 1_000
+_SHOWN_BYTES: Final = 300
+_WORD: Final = re.compile(rb"[a-z\d]+")
+_NOT_PLAIN: Final = re.compile(rb"[^\s -~]|\\")
+"""Decoding may change such a text. So may a schema that a header names."""
+_PLAIN_BYTES_MAX: Final = 64 << 10
 _CURSOR: Final = re.compile(r"(\d{1,13}):([\w.-]+):(\d{1,9}):(\d{1,18})", re.ASCII)
 
 
@@ -196,8 +202,8 @@ class _Page:
     async def _read(self, place: TopicPartition, waiting: dict[int, NextRecord]) -> None:
         context, topic = self._context, self.schedules[place.topic].target or place.topic
         async with aclosing(read_at(context, place, waiting)) as portions:
-            async for records in portions:
-                found = {}
+            async for read in portions:
+                records, found = await in_slices(_candidates, read, self._query.search), {}
                 for record, parts in zip(records, await decoded(context, topic, records, 0), strict=True):
                     verdict = self._filter is None or await self._filter.verdict(record, parts, context.sandbox)
                     self.is_complete &= verdict is not None
@@ -221,6 +227,19 @@ class _Page:
             due_ms=waiting.due_ms,
             refusal=waiting.refusal,
         )
+
+
+def _candidates(records: list[Record], search: str) -> list[Record]:
+    """Leave out the plain texts that lack a word of the search. That is far cheaper than to decode them. May pause."""
+    words = _WORD.findall(search.lower().encode()) if search.isascii() else []
+
+    def may_match(record: Record) -> bool:
+        key, value = record.key or b"", record.value or b""
+        if len(key) + len(value) > _PLAIN_BYTES_MAX or _NOT_PLAIN.search(text := key + b" " + value):
+            return True
+        return all(map(text.lower().__contains__, words)) or any(name.startswith("__") for name, _ in record.headers)
+
+    return list(filter(may_match, sliced(records))) if words else records
 
 
 def _after(cursor: str | None) -> NextRecord | None:

@@ -1,7 +1,7 @@
 // The card of a schedule and of its target: the delayed records that wait, their search, and their cancellation.
 
 import { button, card, pill, topicLink } from "./parts.js";
-import { duration, number, time, zone, zonedTime } from "../format.js";
+import { bytes, duration, number, time, zone, zonedTime } from "../format.js";
 import { get, post, segment } from "../api.js";
 import { h, put } from "../dom.js";
 import { moment, timeField } from "./inputs.js";
@@ -14,6 +14,7 @@ import { t } from "../i18n/texts.js";
 
 const LATE_MS = 2_000; // a punctual delivery takes a moment too
 const SEARCH_KEPT_MS = 60_000;
+const SHOWN_BYTES = 300; // a longer key or value may be cut, so the dialog tells its size
 const PREFIX = "delayed_";
 const PADDED = { style: { padding: "12px" } };
 const place = (row) => `${row.topic}-${row.partition}`;
@@ -78,7 +79,7 @@ function columns(again) {
 
 /** The two fields that limit the due time. While one has no valid time, it says so, and the list keeps its last range. */
 function dueRange(onChange) {
-  const wrong = h("div");
+  const wrong = h("div.maybe");
   const fields = ["from", "before"].map((end) => {
     const made = timeField(t(`schedule.due.${end}`), NaN, { hint: null, placeholder: zonedTime(Date.now()).replace(/:\d\d\.\d+/, ""), onchange: () => {
       if (!read()) return;
@@ -104,7 +105,7 @@ function dueRange(onChange) {
 
   read();
   return {
-    element: h("div.stack", { style: { padding: "0 12px 12px" } }, h("div.bar", {}, fields), wrong),
+    element: h("div.stack", { style: { padding: "0 12px 12px" } }, h("div.fields", {}, fields), wrong),
     query: () => ({ due_from_ms: times[0], due_before_ms: times[1] }),
     isSet: () => times.some((each) => each !== null),
   };
@@ -138,7 +139,7 @@ function problemsOf({ topic, late_ms, obstacle, unanswered, is_readable }, searc
 /** The schedule's id goes with the request, because a schedule that is created again has other records at the same offsets. */
 function cancel(row, onDone) {
   const names = { offset: number(row.offset), partition: place(row), time: time(row.due_ms), zone: zone() };
-  const part = (key) => h("div.field", {}, h("span.small.muted", {}, t(key)), h("div.mono", { style: { "overflow-wrap": "anywhere" } }, shown(row, key)));
+  const part = (key) => h("div.field", {}, h("span.label", {}, t(key)), h("div.mono", { style: { "overflow-wrap": "anywhere" } }, shown(row, key), row[key]?.size > SHOWN_BYTES ? h("span.muted", {}, ` (${bytes(row[key].size)})`) : null));
   openDialog({
     title: t("schedule.cancel.of", names),
     body: [h("p", {}, t("schedule.cancel.text", names)), part("key"), part("value")],
@@ -155,7 +156,7 @@ export function lostDeliveries(name, isExpected = false) {
   const element = h("div.stack.maybe", { role: "status" }, isExpected ? h("p.muted", {}, t("schedule.lost.counting")) : null);
   const line = (schedule) => h("p.warn", {}, t(schedule.topic === name ? "schedule.lost.own" : "schedule.lost.target", { count: countOf([schedule]), topic: schedule.topic }));
   get(`/topics/${segment(name)}/scheduled`, { limit: 1 }).then(
-    ({ schedules }) => put(element, schedules.map(line)),
+    ({ schedules }) => put(element, schedules.filter((each) => each.waiting || each.unanswered.length).map(line)),
     (error) => put(element, h("p.warn", {}, t("schedule.lost.unknown", { why: words(error) }))),
   );
   return element;

@@ -13,6 +13,7 @@ import { t } from "../i18n/texts.js";
 
 const KINDS = { Ongoing: "warn", PrepareCommit: "warn", PrepareAbort: "warn", CompleteCommit: "good" };
 const NAMED_MAX = 10;
+const PADDED = { style: { padding: "12px" } };
 const nameOf = ({ topic, partition }) => `${topic}-${partition}`;
 const names = (places) => places.slice(0, NAMED_MAX).map(nameOf).join(", ") + (places.length > NAMED_MAX ? ` ${t("transactions.others", { count: number(places.length - NAMED_MAX) })}` : "");
 
@@ -61,7 +62,7 @@ function abortOpen({ id, producer_id, producer_epoch, started_ms, partitions }, 
 /** The search scans every partition, which is too expensive for automatic refresh. So the result tells its time. */
 function hanging(isWanted, signal) {
   const table = new Table({ label: t("hanging.title"), key: (row) => `${nameOf(row)}-${row.start_offset}`, columns: hangingColumns(run), sorted: { name: "partition", down: false }, short: true });
-  const result = h("div", {}, h("div.inside.muted", {}, t("hanging.text")));
+  const result = h("div", {}, h("div.muted", PADDED, t("hanging.text")));
   const failure = h("div");
   const note = h("span");
   const search = button(t("hanging.search"), run, { kind: "small" });
@@ -78,11 +79,11 @@ function hanging(isWanted, signal) {
       const gaps = gapsOf(found);
       put(table.nothing, t(found.complete ? "hanging.none" : "hanging.unknown"));
       table.setRows([...found.hanging, ...found.recent].sort((one, other) => one.start_offset - other.start_offset));
-      put(result, gaps.length ? h("div.inside.stack", {}, gaps.map((each) => h("p.warn", { role: "status" }, each))) : null, table.element);
+      put(result, gaps.length ? h("div.stack", PADDED, gaps.map((each) => h("p.warn", { role: "status" }, each))) : null, table.element);
       put(note, t("hanging.searched", { time: time(Date.now()).slice(0, -4) }));
       put(failure);
     } catch (error) {
-      if (own === latest && !signal.aborted) put(failure, h("div.inside", {}, problem(error)));
+      if (own === latest && !signal.aborted) put(failure, h("div", PADDED, problem(error)));
     } finally {
       if (own === latest) search.disabled = false;
     }
