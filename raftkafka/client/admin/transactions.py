@@ -115,7 +115,7 @@ class Transactions:
         for name, place in zip(names, places, strict=False):
             if place.error_code is ErrorCode.NONE:
                 by_node.setdefault(place.node_id, []).append(name)
-        found = {}
+        found: dict[str, TransactionDescription] = {}
         for node, own in by_node.items():
             request = transactions.DescribeTransactions(transactional_ids=tuple(own))
             response = await (await self._router.channel(node)).request(request, timeout_s=self._timeout_s)
