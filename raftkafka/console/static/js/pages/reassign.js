@@ -96,7 +96,7 @@ async function planner(query, signal, onRun) {
   const [pickTopics, line] = await Promise.all([
     topicPicker(signal, itemsOf(query.topics), () => changed("topics", pickTopics)),
     keepFresh(signal, async () => {
-      ({ brokers } = await get("/cluster", {}, signal));
+      ({ brokers } = await get("/cluster", { sizes: false }, signal));
       const takers = brokers.filter(({ state, draining }) => state === "online" && !draining).map(({ id }) => id);
       pickBrokers ??= brokerPicker(query.brokers === undefined ? takers : idsOf(query.brokers), () => changed("brokers", pickBrokers));
       pickBrokers.offer(brokers);

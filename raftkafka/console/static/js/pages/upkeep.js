@@ -24,7 +24,7 @@ export async function open({ root, query, signal, title }) {
   const progress = h("div.stack.maybe");
   const form = planner(query, signal, () => line.refresh());
   const line = await keepFresh(signal, async () => {
-    const [found, cluster] = await Promise.all([get("/upkeep", {}, signal), get("/cluster", {}, signal)]);
+    const [found, cluster] = await Promise.all([get("/upkeep", {}, signal), get("/cluster", { sizes: false }, signal)]);
     goals.setRows(goalRows(found));
     put(note, t(found.automatic ? "upkeep.automatic.on" : "upkeep.automatic.off"));
     put(progress, found.moving + found.queued ? tiles(found) : null, found.waiting_for === null ? null : h("p.verdict.warn", {}, t("upkeep.waiting", { what: found.waiting_for })), warning(found));
