@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from http import HTTPStatus
 from typing import Annotated, Final, NamedTuple
 
@@ -17,6 +17,7 @@ from raftkafka.console.api.topic_changes import NAME, TopicId
 from raftkafka.console.context import Context
 from raftkafka.console.own_broker import partition_of
 from raftkafka.model.api.cluster import PartitionMetadata, TopicMetadata
+from raftkafka.model.api.history import DescribePartitionHistoryResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
@@ -26,6 +27,8 @@ from raftkafka.model.slices import sliced
 MOVES_MAX: Final = 10_000
 """The controller's limit for the partitions of one request."""
 TOPICS_MAX: Final = 100_000
+_STATES_PER_TURN: Final = 25
+"""Thousands of partitions may be moving, and each turn of the loop is long while they do."""
 
 Id = Annotated[int, Range(0, INT32_MAX)]
 Replicas = Annotated[tuple[Id, ...], Size(1, 1_000)]
@@ -84,18 +87,31 @@ async def existing(context: Context, named: Sequence[NamedPartition]) -> dict[To
     return await in_slices(lambda: {each.key: found(each) for each in sliced(named)})
 
 
-async def targets_of_moves(context: Context, topics: Collection[str]) -> dict[TopicPartition, tuple[int, ...]]:
-    """Where the moving partitions of these topics are going. Their metadata lists the old and new replicas together.
+async def moves_under_way(
+    context: Context, keys: Iterable[TopicPartition]
+) -> dict[TopicPartition, DescribePartitionHistoryResponse]:
+    """The states of those of these partitions that are moving."""
+    moving: dict[TopicPartition, DescribePartitionHistoryResponse] = {}
+    for count, key in enumerate(keys, 1):
+        if (state := await context.broker.history(*key)) is not None and (state.adding or state.removing):
+            moving[key] = state
+        if count % _STATES_PER_TURN == 0:
+            await asyncio.sleep(0)
+    return moving
+
+
+async def targets_of_moves(
+    context: Context, is_wanted: Callable[[TopicPartition], bool]
+) -> dict[TopicPartition, tuple[int, ...]]:
+    """Where the wanted partitions are going, if they move. Their metadata lists the old and new replicas together.
 
     Empty for a caller who may not see moves, and so cannot start one either.
     """
     view = context.broker.view
-    targets: dict[TopicPartition, tuple[int, ...]] = {}
-    for topic, index in view.moving() if view.offers(AclOperation.DESCRIBE, AclResourceType.CLUSTER) else ():
-        if topic in topics and (state := await context.broker.history(topic, index)) is not None:
-            targets[TopicPartition(topic, index)] = target(state.replicas, state.removing)
-            await asyncio.sleep(0)  # thousands of partitions may be moving
-    return targets
+    if not view.offers(AclOperation.DESCRIBE, AclResourceType.CLUSTER):
+        return {}
+    moving = await moves_under_way(context, filter(is_wanted, map(TopicPartition._make, view.moving())))
+    return {key: target(each.replicas, each.removing) for key, each in moving.items()}
 
 
 def target(replicas: Sequence[int], removing: Sequence[int]) -> tuple[int, ...]:

@@ -49,7 +49,8 @@ class Plan:
 
 async def propose(context: Context, wanted: PlanRequest) -> Plan:
     """Raises HttpError if a topic is unknown, or the partitions cannot be placed on these brokers."""
-    targets = await targets_of_moves(context, set(wanted.topics))
+    names = set(wanted.topics)
+    targets = await targets_of_moves(context, lambda key: key.topic in names)
     found = await topics_named(context, wanted.topics)
     topics = await in_slices(lambda: [_after_moves(each, targets) for each in sliced(found.values())])
     brokers = await context.broker.brokers()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import AsyncExitStack
 from http import HTTPStatus
@@ -21,6 +20,7 @@ from raftkafka.console.api.placements import (
     Shown,
     check_shown,
     existing,
+    moves_under_way,
     replica_size,
     target,
     targets_of_moves,
@@ -129,11 +129,7 @@ async def list_reassignments(call: Call[MovingQuery, None]) -> Moving:
     keys = [TopicPartition(*each) for each in context.broker.view.moving()]
     if query.search:
         keys = await in_slices(lambda: [each for each in sliced(keys) if query.matches(str(each))])
-    moving: dict[TopicPartition, DescribePartitionHistoryResponse] = {}
-    for key in query.page(keys[::-1] if query.descending else keys):
-        if (state := await context.broker.history(*key)) is not None and (state.adding or state.removing):
-            moving[key] = state
-        await asyncio.sleep(0)  # thousands of partitions may be moving
+    moving = await moves_under_way(context, query.page(keys[::-1] if query.descending else keys))
     sizes = await replica_sizes(context, sorted({each.topic for each in moving})) if moving else {}
     rows = await in_slices(lambda: [_moving(key, each, sizes) for key, each in sliced(moving.items())])
     return Moving(total=len(keys), partitions=tuple(rows), throttle_bytes_per_s=context.throttle.bytes_per_s)
@@ -142,7 +138,8 @@ async def list_reassignments(call: Call[MovingQuery, None]) -> Moving:
 @ROUTES.add("POST", "/reassignments", "Begin to move partitions", status=HTTPStatus.ACCEPTED)
 async def start_reassignment(call: Call[NoQuery, Start]) -> Started:
     context, wanted = call.context, call.body
-    on_the_way = await targets_of_moves(context, {each.topic for each in wanted.assignments})
+    named = {each.key for each in wanted.assignments}
+    on_the_way = await targets_of_moves(context, lambda key: key in named)
     found = await existing(context, wanted.assignments)
     # Before the throttles are set: they would slow down the running moves although this one is refused.
     context.broker.view.demand(AclOperation.ALTER, api="ALTER_PARTITION_REASSIGNMENTS")
