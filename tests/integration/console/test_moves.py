@@ -112,7 +112,7 @@ async def test_run_applies_the_typed_replicas_unless_the_partition_has_changed(v
 async def test_any_partition_of_a_large_plan_is_edited_and_gets_its_outcome(visitor: Visitor) -> None:
     page = visitor.page
     row = {"topic": "big", "topic_id": "ab", "before": [1], "after": [2], "size_bytes": 1_024, "bytes_to_move": 1_024}
-    plan = {"assignments": [row | {"partition": each} for each in range(10_000)], "bytes_to_move": 10_240_000}
+    plan = {"assignments": [row | {"partition": each} for each in range(10_001)], "bytes_to_move": 10_001 * 1_024}
     sent = []
 
     async def start(route):
@@ -129,16 +129,16 @@ async def test_any_partition_of_a_large_plan_is_edited_and_gets_its_outcome(visi
     assert "2 KiB" in await visitor.row("Preview", "big-0").inner_text()
     await visitor.fill("Find a partition", "big-9999")
     await visitor.fill("Target replicas of big-9999", "3")
-    await page.get_by_text("The plan also moves 9999 partitions that the search hides.").wait_for()
+    await page.get_by_text("The plan also moves 10000 partitions that the search hides.").wait_for()
     await visitor.screenshot("large-plan")
     await visitor.fill("Find a partition", "")
     assert await page.get_by_label("Target replicas of big-0", exact=True).input_value() == "2, 3"
     await visitor.button("Run").click()
-    await page.get_by_text("9,999 of 10,000 done.").wait_for()
+    await page.get_by_text("10,000 of 10,001 done.").wait_for()
     assert "It is busy." in await visitor.row("Result", "big-9999").inner_text()
-    assert [bool(each.get("validate_only")) for each in sent] == [True] * 5 + [False] * 5
-    started = {each["partition"]: each["replicas"] for body in sent[5:] for each in body["assignments"]}
-    assert started == {each: [2] for each in range(10_000)} | {0: [2, 3], 9_999: [3]}
+    assert [bool(each.get("validate_only")) for each in sent] == [True, True, False, False]
+    started = {each["partition"]: each["replicas"] for body in sent[2:] for each in body["assignments"]}
+    assert started == {each: [2] for each in range(10_001)} | {0: [2, 3], 9_999: [3]}
 
     await page.keyboard.press("Escape")
     await visitor.button("Generate").click()

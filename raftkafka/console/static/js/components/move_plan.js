@@ -15,10 +15,24 @@ import { showOutcomes } from "./outcomes.js";
 import { t } from "../i18n/texts.js";
 import { wholes } from "./inputs.js";
 
-const REQUEST_ROWS = 2_000; // with the longest names, these still fit in the body of a request
+const REQUEST_ROWS = 10_000;
+const REQUEST_BYTES = 2_000_000;
 
-/** Splits the rows of a step into requests. */
-export const inRequests = (rows) => Array.from({ length: Math.ceil(rows.length / REQUEST_ROWS) }, (_, at) => rows.slice(at * REQUEST_ROWS, (at + 1) * REQUEST_ROWS));
+/** Splits the rows of a step into as few requests as the node takes: a later one finds the brokers busy with the earlier ones. */
+export function inRequests(rows) {
+  const requests = [];
+  let size = Infinity;
+  for (const row of rows) {
+    const length = JSON.stringify(row).length + 1;
+    if (size + length > REQUEST_BYTES || requests.at(-1).length === REQUEST_ROWS) {
+      requests.push([]);
+      size = 0;
+    }
+    requests.at(-1).push(row);
+    size += length;
+  }
+  return requests;
+}
 
 const targetOf = (replicas) => ({ text: replicas.join(", "), replicas, error: null });
 
