@@ -16,6 +16,7 @@ from typing import Annotated, Final, Literal
 from raftkafka.broker.turns import in_slices
 from raftkafka.console.api.errors import HttpError
 from raftkafka.console.api.listing import PAGE_MAX, Limit, ListQuery
+from raftkafka.console.api.partitions import TopicPart
 from raftkafka.console.api.routes import Call, NoQuery, Nothing, Routes
 from raftkafka.console.api.schema import Says, Size
 from raftkafka.model.api.links import DescribedLink, LinkState, MirroredTopic, MirrorState
@@ -51,6 +52,7 @@ class Links:
 
 @frozen
 class LinkQuery(ListQuery):
+    search: TopicPart = ""
     sort: Literal["problem", "name", "state", "partitions", "lag"] = "problem"
     limit: Limit = PAGE_MAX
 
