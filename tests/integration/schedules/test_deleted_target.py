@@ -5,7 +5,8 @@ from __future__ import annotations
 from raftkafka.client import Admin, NewTopic, Producer
 from raftkafka.model.schedules import TARGET_CONFIG
 from raftkafka.testing import Cluster
-from tests.support.schedules import DAY_S, HOUR_S, TARGET, delivered, due_in
+from tests.support.backups import restore, until_saved, with_backup
+from tests.support.schedules import DAY_S, HOUR_S, SCHEDULE, TARGET, delivered, due_in, schedule
 
 
 async def test_a_running_producer_delays_records_for_the_new_topic():
@@ -36,3 +37,14 @@ async def test_the_only_replica_of_a_named_schedule_is_down_meanwhile():
             await cluster.restart(3)
             await producer.send("later", b"new", headers=due_in(2 * HOUR_S))
         assert await delivered(cluster, 1) == [b"new"]
+
+
+async def test_a_restore_brings_the_records_back_into_the_emptied_schedule(tmp_path):
+    async with Cluster(properties=with_backup(tmp_path), topics=[TARGET]) as cluster, Admin(cluster.bootstrap) as admin:
+        await schedule(cluster, (b"old", HOUR_S))
+        before_ms = await until_saved(admin)
+        await admin.delete_topics([TARGET])
+        for name in (TARGET, SCHEDULE):
+            await restore(admin, topic=name, at_ms=before_ms)
+        await cluster.advance(DAY_S)
+        assert await delivered(cluster, 1) == [b"old"]

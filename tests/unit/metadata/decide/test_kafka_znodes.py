@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.metadata.command_codec import encode
-from raftkafka.metadata.commands import BeginControlledShutdown, ChangeKafkaNodes, TakeOffice
+from raftkafka.metadata.commands import BeginControlledShutdown, ChangeKafkaNodes, CreateTopic, TakeOffice
 from raftkafka.metadata.decide import kafka_znodes as kafka_nodes
 from raftkafka.metadata.decide.brokers import decide_take_office
 from raftkafka.metadata.decide.kafka_znodes import command_for
@@ -264,6 +264,15 @@ def test_a_topic_is_deleted_by_a_node_that_goes_when_it_is_done(tool):
     assert tool.upkeep()
     assert not tool.there(path)
     assert not tool.upkeep()
+
+
+def test_a_deletion_by_a_node_empties_the_schedules_of_the_topic(tool):
+    tool.cluster.create("t", (1,))
+    configs, old_id = {"schedule.target.topic": "t"}, b"s" * 16
+    tool.cluster.apply(CreateTopic(name="later", topic_id=old_id, partitions=((1,),), configs=configs))
+    tool.ask(new("/admin/delete_topics/t", None))
+    (left,) = tool.image.topics.values()
+    assert (left.name, left.configs, left.topic_id != old_id) == ("later", configs, True)
 
 
 def test_a_topic_that_is_not_there_or_may_not_be_deleted_only_makes_its_node_go(tool):
