@@ -92,11 +92,11 @@ async def _describe(scene: Scene, protocol: str) -> None:
     demand(len(values(told, "due_ms")) >= scene.size, "the description lacks records")
 
 
-async def _show(scene: Scene) -> None:
+async def _show(scene: Scene, route: str) -> None:
     async with _pair(scene, scene.crowd) as pair:
         await _fill(scene, pair, WIDE_RECORDS)
         await request(scene, f"/api/v1/topics/{pair.name}")  # the first request imports the console
-        demand(b'"due_ms"' in await call(scene, f"/api/v1/topics/{pair.name}/schedules"), "no record is shown")
+        demand(b'"due_ms"' in await call(scene, f"/api/v1/topics/{pair.name}/{route}"), "no record is shown")
 
 
 async def _cancel(scene: Scene, protocol: str) -> None:
@@ -143,7 +143,8 @@ ROWS = [
     *in_protocols(DescribeSchedules, _describe),
     *in_protocols(CancelScheduled, _cancel),
     *in_protocols(DeliverScheduled, _receive),
-    Row("http GET /topics/{topic}/schedules", _show),
+    Row("http GET /topics/{topic}/schedules", partial(_show, route="schedules")),
+    Row("http GET /topics/{topic}/scheduled", partial(_show, route="scheduled?limit=1000")),
     job(TaskKind.SCHEDULE_REPLAY, _read),
     job(TaskKind.SCHEDULE_DELIVERY, _deliver, TaskKind.SCHEDULE_DELIVERY, TaskKind.CLOCK_COMPARISON, needs=("wide",)),
 ]

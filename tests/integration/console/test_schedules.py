@@ -39,6 +39,10 @@ async def test_the_next_records_are_shown_and_a_confirmation_cancels_one(browser
 
         await visitor.card(CARD).get_by_role("link", name=SCHEDULE).click()
         await visitor.card(CARD).get_by_text("Waiting: 1 · for the target").wait_for()
+        for topic, text in ((SCHEDULE, "wait in this schedule: 1."), (TARGET, f"in {SCHEDULE}: 1. They are deleted")):
+            await visitor.open(f"/topics/{topic}")
+            await visitor.button("Delete").click()
+            await visitor.page.get_by_role("dialog").get_by_text(text).wait_for()
         await visitor.open(f"/topics/__schedule.{REMINDERS}")
         await visitor.card(CARD).get_by_text(f"the target topic {REMINDERS} does not exist").wait_for()
         await visitor.screenshot("late")

@@ -302,7 +302,10 @@ async def test_moving_partitions(cluster: Cluster) -> None:
         assert (await browser.ask("POST", "/reassignments/plan", bad))[0] == 400, bad
     assert (await browser.ask("POST", "/reassignments/plan", {"topics": ["u"], "brokers": [1]}))[0] == 404
     wanted = [{"topic": "t", "partition": each["partition"], "replicas": each["after"]} for each in moved]
-    assert await browser.change("POST", "/reassignments", {"assignments": wanted}) == {"partitions": len(moved)}
+    assert await browser.change("POST", "/reassignments", {"assignments": wanted}) == {
+        "partitions": len(moved),
+        "refused": [],
+    }
 
     async def done() -> bool:
         return not (await browser.get("/reassignments"))["partitions"]
@@ -314,7 +317,7 @@ async def test_moving_partitions(cluster: Cluster) -> None:
     nowhere = {"assignments": [{"topic": "t", "partition": 0, "replicas": [7]}]}
     for refused in (twice, nowhere, {"assignments": []}):
         assert (await browser.ask("POST", "/reassignments", refused))[0] == 400
-    assert await browser.change("DELETE", "/reassignments", {}) == {"cancelled": 0}
+    assert await browser.change("DELETE", "/reassignments", {}) == {"cancelled": 0, "ended": []}
     assert (await browser.get("/reassignments"))["throttle_bytes_per_s"] is None
     assert (await browser.ask("DELETE", "/reassignments", {"partitions": [{"topic": "t", "partition": 9}]}))[0] == 404
     assert (await browser.ask("POST", "/elections/preferred", {"partitions": [{"topic": "u", "partition": 0}]}))[

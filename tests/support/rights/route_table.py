@@ -197,8 +197,12 @@ CALLS = {
     "GET /partition-map": [Call("/partition-map", LISTS)],
     "GET /timeline": [Call("/timeline", LISTS)],
     "GET /timeline/state": [Call(f"/timeline/state?at_ms={1 << 42}", LISTS)],
+    "POST /elections/plan": [
+        Call("/elections/plan", {"DESCRIBE TOPIC orders": r'"unknown_topics":\[\]'}, {"topics": ["orders"]})
+    ],
     "POST /elections/preferred": [
         Call("/elections/preferred", ALTERS, {}),
+        Call("/elections/preferred", ALTERS, {"search": "orders"}),
         Call("/elections/preferred", ALTERS | SEES, {"partitions": [{"topic": "orders", "partition": 0}]}),
     ],
     "GET /upkeep": [Call("/upkeep", DESCRIBES)],
@@ -262,6 +266,7 @@ CALLS = {
     ],
     # Messages
     "GET /topics/{topic}/messages": [Call("/topics/orders/messages", READS)],
+    "POST /topics/{topic}/messages/search": [Call("/topics/orders/messages/search", READS, {})],
     "GET /topics/{topic}/follow": [Call("/topics/orders/follow", READS)],
     f"GET {MESSAGE}": [Call("/topics/orders/partitions/0/messages/0", READS)],
     f"POST {MESSAGE}/resend": [
@@ -294,6 +299,10 @@ CALLS = {
                 "DESCRIBE_CONFIGS TOPIC later": '"later"',
             },
         ),
+    ],
+    "GET /topics/{topic}/scheduled": [
+        Call("/topics/later/scheduled", {"DESCRIBE TOPIC later": 404, "READ TOPIC later": "remind"}),
+        Call("/topics/later/scheduled?search=remind", {"DESCRIBE TOPIC later": 404, "READ TOPIC later": '"offset"'}),
     ],
     "POST /topics/{topic}/partitions/{partition}/scheduled/{offset}/cancel": [
         Call(

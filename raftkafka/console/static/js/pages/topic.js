@@ -14,7 +14,7 @@ import { messageBrowser } from "../components/browser.js";
 import { produce } from "../components/produce.js";
 import { changeConfig, purge, retentionFirst, retentionTiles } from "../components/retention.js";
 import { say } from "../components/notice.js";
-import { scheduledRecords } from "../components/schedules.js";
+import { lostDeliveries, scheduledRecords } from "../components/schedules.js";
 import { showHistory } from "../components/history.js";
 import { t } from "../i18n/texts.js";
 
@@ -88,10 +88,10 @@ export async function open({ root, params, query, signal, title }) {
 }
 
 /** The id is the one from when the dialog opened, so a topic that is created again meanwhile stays. */
-function deleteTopic({ name, id, partitions, read_only, restoring }) {
+function deleteTopic({ name, id, partitions, read_only, restoring, has_schedules }) {
   confirmByName({
     title: t("topic.delete"), text: t("topic.delete.text", { count: partitions.length }) + (read_only ? ` ${t(restoring ? "topic.restoring" : "topic.delete.mirrored")}` : ""), name, label: t("type_name"), action: t("delete"),
-    more: h("p", {}, t("topic.delete.others")),
+    more: [lostDeliveries(name, has_schedules), h("p", {}, t("topic.delete.others"))],
     run: async () => {
       await del(`/topics/${segment(name)}`, { confirm: name, topic_id: id });
       say(t("topic.deleted", { name }));
