@@ -89,6 +89,15 @@ async def test_no_route_shows_what_the_operator_has_just_seen(shop, more):
         assert (await browser.ask("GET", path))[0] == 403, path
 
 
+async def test_the_timeline_tells_only_of_the_deletions_of_names_that_the_caller_may_describe(shop):
+    browser = await shop.user("DESCRIBE topic gone")
+    for topic in ("secret-gone", "gone"):
+        await shop.admin.create_topic(topic)
+        await shop.admin.delete_topics([topic])
+    incidents = (await browser.get("/timeline"))["incidents"]
+    assert [(each["cause"], each["topics"]) for each in incidents] == [("topic_deleted", ["gone"])]
+
+
 async def test_risks_name_no_hidden_topic_and_do_not_pass_over_it(shop):
     browser = await shop.user("DESCRIBE cluster", "DESCRIBE topic orders", "DESCRIBE_CONFIGS topic orders")
     risks = (await browser.get("/cluster"))["risks"]

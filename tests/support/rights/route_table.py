@@ -340,6 +340,9 @@ CALLS = {
         Call("/groups/workers/reset", READS | {"READ GROUP workers": 403}, RESET),
     ],
     "DELETE /groups/{group}": [Call("/groups/stale", {"DELETE GROUP stale": 403}, {"confirm": "stale"})],
+    "GET /groups/{group}/leftovers": [
+        Call("/groups/workers/leftovers", {"DESCRIBE GROUP workers": 403, "DESCRIBE_CONFIGS GROUP workers": "dlq.work"})
+    ],
     "GET /groups/{group}/configs": [Call("/groups/workers/configs", {"DESCRIBE_CONFIGS GROUP workers": "dlq.work"})],
     "PATCH /groups/{group}/configs": [
         Call("/groups/any/configs", {"ALTER_CONFIGS GROUP any": 403}, {"set": {"share.auto.offset.reset": "earliest"}})
@@ -347,6 +350,11 @@ CALLS = {
     "GET /groups/{group}/records": [Call("/groups/workers/records", {"DESCRIBE GROUP workers": 403})],
     "GET /groups/{group}/dead-letters": [
         Call("/groups/workers/dead-letters", LETTERS | {"DESCRIBE GROUP workers.redrive": 403})
+    ],
+    "POST /groups/{group}/dead-letters/send": [
+        Call(
+            "/groups/workers/dead-letters/send", LETTERS, {"partition": 0, "offset": 9}, 404
+        )  # there is no such letter
     ],
     "POST /groups/{group}/redrive": [
         Call(

@@ -1,6 +1,6 @@
 // One topic: its messages, retention, partitions, settings and consumer groups.
 
-import { button, countTile, groupPath, head, linkPath, replicas, searchField, sizeCell, sizeOf, sizeTile, TIERS, tabs, tile } from "../components/parts.js";
+import { button, countTile, head, linkPath, replicas, searchField, sizeCell, sizeOf, sizeTile, TIERS, tabs, tile } from "../components/parts.js";
 import { isNode, number, sum } from "../format.js";
 import { configColumns, editConfig } from "../components/configs.js";
 import { del, get, segment } from "../api.js";
@@ -17,8 +17,7 @@ import { say } from "../components/notice.js";
 import { lostDeliveries, scheduledRecords } from "../components/schedules.js";
 import { showHistory } from "../components/history.js";
 import { t } from "../i18n/texts.js";
-
-const MOST_GROUPS = 100; // each group needs its own request
+import { topicReaders } from "./groups.js";
 
 export async function open({ root, params, query, signal, title }) {
   const name = params.topic;
@@ -71,7 +70,7 @@ export async function open({ root, params, query, signal, title }) {
     ["messages", t("topic.messages"), messages],
     ["partitions", t("partitions"), () => h("div", {}, h("div.bar.list-bar", {}, finder), partitions.element)],
     ["configs", t("configs"), () => h("div", {}, configs.element, h("p.small.muted.foot", {}, t("topic.id", { id: topic.id })))],
-    ["groups", t("topic.groups"), () => readers(name, signal)],
+    ["groups", t("topic.groups"), () => topicReaders(name, signal)],
   ], { chosen: query.tab ?? (topic.restoring ? "partitions" : "messages"), onChoose: (tab) => rememberAlso({ tab }) });
   const figures = h("details.small.muted", {}, h("summary", {}, t("figures.title")), ["records", "size", "retention"].map((each) => h("p", {}, t(`figures.${each}`))));
   put(root, head(name, {
@@ -134,26 +133,4 @@ function partitionColumns(topic) {
     { name: "size", title: t("size"), right: true, show: sizeCell, sort: sizeOf },
     { name: "why", title: "", width: "64px", right: true, show: (row) => button(t("why"), () => showHistory(topic, row.partition), { kind: "small", "aria-label": t("why.of", { partition: row.partition }) }) },
   ];
-}
-
-/** Groups with a committed offset or an assigned partition in this topic. */
-function readers(name, signal) {
-  const table = new Table({ label: t("topic.groups"), key: (row) => row.id, columns: [
-    { name: "id", title: t("group"), width: "minmax(120px, 2fr)", show: (row) => h("a", { href: groupPath(row.id) }, row.id), sort: (row) => row.id },
-    { name: "members", title: t("members"), right: true, show: (row) => number(row.members), sort: (row) => row.members },
-    { name: "lag", title: t("lag"), right: true, show: (row) => number(row.lag), sort: (row) => row.lag },
-  ], onOpen: (row) => go(`/groups/${segment(row.id)}`), empty: t("topic.groups.none") });
-  const box = h("div");
-  keepFresh(signal, async () => {
-    const { groups } = await get("/groups", {}, signal);
-    const rows = [];
-    for (const { id } of groups.slice(0, MOST_GROUPS)) {
-      const group = await get(`/groups/${segment(id)}`, {}, signal);
-      const offsets = group.offsets.filter(({ topic }) => topic === name);
-      const members = group.members.filter((member) => member.partitions.some(({ topic }) => topic === name));
-      if (offsets.length || members.length) rows.push({ id, members: members.length, lag: offsets.reduce((sum, { lag }) => sum + (lag ?? 0), 0) });
-    }
-    table.setRows(rows);
-  }, { every_ms: 10_000 }).then((line) => put(box, line, table.element), (error) => error.name !== "AbortError" && put(box, h("div.inside", {}, error.message)));
-  return box;
 }
