@@ -30,7 +30,7 @@ from raftkafka.model.api.history import DescribePartitionHistory, DescribePartit
 from raftkafka.model.api.producers import DescribeProducers, ProducersPartition
 from raftkafka.model.api.transactions import DescribeTransactions
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import GroupId, PartitionIndex
+from raftkafka.model.ids import NO_NODE, GroupId, PartitionIndex
 from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclResourceType
 from raftkafka.ports.caller_view import CallerView
 
@@ -81,6 +81,10 @@ class OwnBroker:
     async def brokers(self) -> tuple[DescribedBroker, ...]:
         """All registered brokers, by id."""
         return (await self.view.ask(DescribeCluster())).brokers
+
+    async def has_controller(self) -> bool:
+        """Without one, no failure reaches the metadata."""
+        return (await self.view.ask(DescribeCluster())).controller_id != NO_NODE
 
     async def configs(
         self, name: str, names: tuple[str, ...] | None = None, *, kind: ResourceType = ResourceType.TOPIC

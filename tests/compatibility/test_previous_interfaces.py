@@ -31,6 +31,27 @@ READERS = (
 PROMISED = {metrics.facts: shown.metrics, package.facts: shown.package}
 """The manual refers to `--help` and to the OpenAPI document for all their facts. Settings files are stored data."""
 NO_OVERWRITE = "a redrive writes to a retry topic, so it cannot set a key back"
+UNKNOWN_IS_NULL = (
+    "GET /api/v1/groups answer.groups[].members",
+    "GET /api/v1/groups/{group} answer.total_lag",
+    "GET /api/v1/groups/{group}/lag answer.samples[].by_topic.*",
+    "GET /api/v1/groups/{group}/lag answer.samples[].total_lag",
+)
+TAKES_MORE = (
+    "GET /api/v1/groups query limit",
+    "GET /api/v1/groups query search",
+    "GET /api/v1/topics query search",
+    "GET /api/v1/topics/{topic}/messages query from",
+    "GET /api/v1/transactions query limit",
+    "GET /api/v1/transactions query search",
+    "POST /api/v1/reassignments/plan takes.topics",
+    "POST /api/v1/reassignments/plan takes.topics[]",
+    "POST /api/v1/groups/{group}/reset takes.to",
+    "POST /api/v1/groups/{group}/reset takes.topic",
+)
+NOW_WITH_RANGE = [
+    f"POST /api/v1/groups/{{group}}/reset answer.offsets[].{each}" for each in ("after", "before", "partition", "topic")
+]
 CHANGED = {
     package.facts: {"python": "one current Python needs one build; the changelog has the step"},
     commands.of_rk: {
@@ -40,7 +61,10 @@ CHANGED = {
     http.facts: {
         f"POST /api/v1/groups/{{group}}/redrive {each}": NO_OVERWRITE
         for each in ("takes.overwrite_newer", "takes.overwrite_newer default", "answer.unchecked", "answer.unchecked[]")
-    },
+    }
+    | dict.fromkeys(UNKNOWN_IS_NULL, "an unknown figure is null, where it was 0 or too low")
+    | dict.fromkeys(TAKES_MORE, "it takes all that it took, and more")
+    | dict.fromkeys(NOW_WITH_RANGE, "the same values, now with their range"),
 }
 """Facts that have changed or gone since that release, each with its reason. Empty it when `PREVIOUS_RELEASE` changes."""
 

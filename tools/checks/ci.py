@@ -165,7 +165,8 @@ PARTS = with_pytest(
             tests="conformance",
             needs="jars-kafka-4.4",
             inputs=_inputs(
-                "wire operations/kafka_scripts security services/links services/tiering services/zookeeper",
+                "wire operations/kafka_scripts security services/links services/tiering services/zookeeper "
+                "console/api/links.py console/static/js/pages/link*.js",
                 "benchmarks",
             ),
         ),
@@ -191,7 +192,9 @@ PARTS = with_pytest(
             "stores",
             tests="integration/stores",
             needs=".tools/stores",
-            inputs=_inputs(f"{_STORES} storage/tier storage/backup services/tiering services/backup"),
+            inputs=_inputs(
+                f"{_STORES} storage/tier storage/backup services/tiering services/backup console/api/backup.py console/static/js/pages/backup.js"
+            ),
         ),
         Part("upgrade", tests="compatibility/test_upgrade.py"),
         Part(

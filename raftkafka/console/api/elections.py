@@ -7,7 +7,7 @@ from typing import Annotated, Final, Literal, NamedTuple
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.errors import bad_request
+from raftkafka.console.api.errors import bad_request, changed_meanwhile
 from raftkafka.console.api.listing import ListQuery, Search, Total, natural
 from raftkafka.console.api.placements import (
     MOVES_MAX,
@@ -16,7 +16,6 @@ from raftkafka.console.api.placements import (
     Id,
     NamedPartition,
     Shown,
-    changed_meanwhile,
     check_shown,
     digest_of,
     existing,

@@ -5,11 +5,14 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from http import HTTPStatus
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from starlette.responses import Response
 
 from raftkafka.model.errors import ErrorCode
+
+if TYPE_CHECKING:
+    from raftkafka.model.api.cluster import TopicMetadata
 
 
 class HttpError(Exception):
@@ -40,6 +43,18 @@ def bad_request(message: str, code: str = "INVALID_REQUEST") -> HttpError:
 def refused_by(code: ErrorCode, message: str) -> HttpError:
     """Convert a broker's error."""
     return HttpError(STATUS.get(code, HTTPStatus.INTERNAL_SERVER_ERROR), code.name, message)
+
+
+def changed_meanwhile(what: str) -> HttpError:
+    """Refuses a step whose subject is no longer as the caller has seen it."""
+    return HttpError(HTTPStatus.CONFLICT, "CHANGED_MEANWHILE", f"{what}: nothing was changed")
+
+
+def check_same_topic(topic: TopicMetadata, topic_id: str | None) -> None:
+    """Raises HttpError if the caller has seen an earlier topic of this name."""
+    if topic_id not in (None, topic.topic_id.hex()):
+        message = f"topic {topic.name!r} was deleted and created again, and has another id: nothing was changed"
+        raise HttpError(HTTPStatus.CONFLICT, ErrorCode.INCONSISTENT_TOPIC_ID.name, message)
 
 
 def unknown_topic(topic: str) -> HttpError:

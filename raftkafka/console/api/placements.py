@@ -5,12 +5,11 @@ from __future__ import annotations
 import asyncio
 import hashlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from http import HTTPStatus
 from typing import Annotated, Final, NamedTuple
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.errors import HttpError, unknown_topic
+from raftkafka.console.api.errors import changed_meanwhile, check_same_topic, unknown_topic
 from raftkafka.console.api.routes import INT32_MAX
 from raftkafka.console.api.schema import Range, Says, Size
 from raftkafka.console.api.topic_changes import NAME, TopicId
@@ -18,7 +17,6 @@ from raftkafka.console.context import Context
 from raftkafka.console.own_broker import partition_of
 from raftkafka.model.api.cluster import PartitionMetadata, TopicMetadata
 from raftkafka.model.api.history import DescribePartitionHistoryResponse
-from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
 from raftkafka.model.rights import AclOperation, AclResourceType
@@ -79,9 +77,7 @@ async def existing(context: Context, named: Sequence[NamedPartition]) -> dict[To
 
     def found(each: NamedPartition) -> PartitionMetadata:
         topic = topics[each.topic]
-        if each.topic_id not in (None, topic.topic_id.hex()):
-            message = f"topic {topic.name!r} was deleted and created again, and has another id: nothing was changed"
-            raise HttpError(HTTPStatus.CONFLICT, ErrorCode.INCONSISTENT_TOPIC_ID.name, message)
+        check_same_topic(topic, each.topic_id)
         return partition_of(topic, each.partition)
 
     return await in_slices(lambda: {each.key: found(each) for each in sliced(named)})
@@ -132,10 +128,6 @@ def check_shown(what: str, partitions: Iterable[Shown]) -> None:
         key, expected, found = changed[0]
         more = f", and {len(changed) - 1} more partition(s) have changed" if len(changed) > 1 else ""
         raise changed_meanwhile(f"the {what} of {key} changed from {_listed(expected)} to {_listed(found)}{more}")
-
-
-def changed_meanwhile(what: str) -> HttpError:
-    return HttpError(HTTPStatus.CONFLICT, "CHANGED_MEANWHILE", f"{what}: nothing was changed")
 
 
 def digest_of(rows: Iterable[object]) -> str:

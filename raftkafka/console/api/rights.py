@@ -8,13 +8,12 @@ from __future__ import annotations
 from dataclasses import asdict
 from enum import Enum
 from functools import partial
-from http import HTTPStatus
 from operator import attrgetter
 from typing import Annotated, Any, Final, Literal
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.user_access import access_of
-from raftkafka.console.api.errors import HttpError, refused_by
+from raftkafka.console.api.errors import changed_meanwhile, refused_by
 from raftkafka.console.api.listing import ListQuery, Total
 from raftkafka.console.api.quotas import ALL_ROWS, AnyLimit, Quota, told_quota
 from raftkafka.console.api.routes import Call, NoQuery, Routes
@@ -186,9 +185,7 @@ async def delete_user(call: Call[NoQuery, DeleteUser]) -> None:
     admin, name, shown = await call.context.admin(), call.path["user"], call.body.rights
     acls = [] if shown is None else (await access_of(admin, name)).acls or []
     if shown is not None and await in_slices(lambda: {_told(each) for each in sliced(acls)} != set(shown)):
-        raise HttpError(
-            HTTPStatus.CONFLICT, "CHANGED_MEANWHILE", f"the ACLs of {name!r} have changed, so nothing was deleted"
-        )
+        raise changed_meanwhile(f"the ACLs of {name!r} have changed")
     await admin.delete_user(name)
     if acls:
         try:

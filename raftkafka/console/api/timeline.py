@@ -39,11 +39,9 @@ from raftkafka.console.api.partitions import (
 )
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import INT64_MAX, Natural, Range, Says
-from raftkafka.model.api.cluster import DescribeCluster
 from raftkafka.model.api.history import Deletion, PartitionCause, PastEvent
 from raftkafka.model.errors import ApiError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_NODE
 from raftkafka.model.slices import sliced, sliced_sparsely
 
 EVENTS_MAX: Final = 2_000
@@ -212,7 +210,7 @@ _ORDERS: Final[Mapping[str, Callable[[_Then], int | None]]] = {
 async def get_moment(call: Call[MomentQuery, None]) -> Moment:
     context, query = call.context, call.query
     partitions = await selected(context, query.topic, query.search)
-    has_controller = (await context.broker.view.ask(DescribeCluster())).controller_id != NO_NODE
+    has_controller = await context.broker.has_controller()
     return await in_slices(moment, partitions, query, has_controller=has_controller)
 
 

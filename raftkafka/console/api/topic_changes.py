@@ -11,7 +11,7 @@ from raftkafka.client.admin.config_losses import may_delete, why_records_go
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.admin.letters_topic import check_letters_topic
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.errors import HttpError, bad_request
+from raftkafka.console.api.errors import bad_request, changed_meanwhile, check_same_topic
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Range, Says, Size
 from raftkafka.console.own_broker import see
@@ -138,8 +138,7 @@ async def _topic_with_shown_configs(call: Call[NoQuery, AlterTopicConfigs]) -> T
     topic, shown = await _same_topic(call, call.body.topic_id), call.body.shown
     for each in (await call.context.broker.configs(topic.name, tuple(shown)) if shown else None) or ():
         if each.name in shown and each.value != shown[each.name]:
-            message = f"{each.name} has meanwhile become {each.value!r}: nothing was changed"
-            raise HttpError(HTTPStatus.CONFLICT, "CHANGED_MEANWHILE", message)
+            raise changed_meanwhile(f"{each.name} has meanwhile become {each.value!r}")
     return topic
 
 
@@ -227,9 +226,7 @@ async def _confirmed_topic(call: Call[NoQuery, ConfirmTopic]) -> TopicMetadata:
 async def _same_topic(call: Call[NoQuery, object], topic_id: str | None) -> TopicMetadata:
     """The topic of the path. Raises HttpError if it does not have this id."""
     topic = await call.context.broker.topic(call.path["topic"])
-    if topic_id not in (None, topic.topic_id.hex()):
-        message = f"topic {topic.name!r} was deleted and created again, and has another id: nothing was changed"
-        raise HttpError(HTTPStatus.CONFLICT, ErrorCode.INCONSISTENT_TOPIC_ID.name, message)
+    check_same_topic(topic, topic_id)
     return topic
 
 

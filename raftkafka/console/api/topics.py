@@ -11,6 +11,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.config_values import ConfigValue, config_values
 from raftkafka.console.api.listing import ListQuery, Total
+from raftkafka.console.api.partitions import HasController
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Says
 from raftkafka.console.context import Context
@@ -23,6 +24,7 @@ from raftkafka.model.ids import NO_NODE
 from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.model.schedules import HIDDEN_PREFIXES
 from raftkafka.model.slices import sliced
+from raftkafka.model.topics import INTERNAL_TOPICS
 
 
 @frozen
@@ -64,6 +66,7 @@ class TopicSummary:
 @frozen
 class Topics:
     total: Total
+    has_controller: HasController
     topics: tuple[TopicSummary, ...]
 
 
@@ -94,6 +97,8 @@ class TopicDescription:
     partitions: tuple[PartitionState, ...]
     configs: Annotated[tuple[ConfigValue, ...], Says("empty without DESCRIBE_CONFIGS on the topic")]
     has_schedules: Annotated[bool, Says("it is a schedule, or the target of one that the caller may see")]
+    has_controller: HasController
+    is_protected: Annotated[bool, Says("it holds the cluster's own state, and cannot be deleted or grow")]
     is_schedule: bool = False
 
 
@@ -127,7 +132,7 @@ async def list_topics(call: Call[TopicsQuery, None]) -> Topics:
     else:
         summaries = await in_slices(query.ordered, await _summaries(call, topics), _OF_SUMMARY[query.sort])
         page = query.page(sorted(summaries, key=attrgetter("internal")))
-    return Topics(total=len(topics), topics=tuple(page))
+    return Topics(total=len(topics), has_controller=await context.broker.has_controller(), topics=tuple(page))
 
 
 async def _summaries(call: Call[TopicsQuery, None], topics: list[TopicMetadata]) -> list[TopicSummary]:
@@ -213,5 +218,7 @@ async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
         partitions=tuple(partitions),
         configs=config_values(await context.broker.configs(topic.name) or ()),
         has_schedules=bool(schedules),
+        has_controller=await context.broker.has_controller(),
+        is_protected=topic.name in INTERNAL_TOPICS,
         is_schedule=topic.name in schedules,
     )

@@ -7,8 +7,8 @@ from http import HTTPStatus
 from typing import Annotated, Final, Literal
 
 from raftkafka.broker.turns import in_slices
-from raftkafka.console.api.errors import bad_request
-from raftkafka.console.api.placements import Digest, Id, PlannedMove, changed_meanwhile, digest_of
+from raftkafka.console.api.errors import bad_request, changed_meanwhile
+from raftkafka.console.api.placements import Digest, Id, PlannedMove, digest_of
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import INT64_MAX, Range, Says, Size
 from raftkafka.console.context import Context

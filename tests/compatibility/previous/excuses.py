@@ -34,6 +34,10 @@ EXCUSES: Final[Excuses] = {
         Kind.CORRECTED,
         "the test relies on rk worker replacing the brokers' own back-off, which a test cluster sets to 0",
     ),
+    "tests/manual/runbooks/test_alert_pages.py::test_every_command_works[others]": (
+        Kind.STRICTER,
+        "the test makes a transaction hang by deleting __transaction_state, which needs allow_internal",
+    ),
     "tests/manual/runbooks/test_backup_page.py": (
         Kind.CORRECTED,
         "the test expects a restored log to end at its last record, where running consumers missed new records",

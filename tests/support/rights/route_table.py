@@ -388,5 +388,6 @@ CALLS = {
     "DELETE /rights": [Call("/rights", ALTERS, RIGHT | {"resource_name": "lost"})],
     "GET /users": [Call("/users", DESCRIBES)],
     "POST /users": [Call("/users", ALTERS, {"name": "bob", "password": "a password"})],
+    "GET /users/{user}": [Call("/users/carl", DESCRIBES | {"DESCRIBE_CONFIGS CLUSTER": r'"quotas":\['})],
     "DELETE /users/{user}": [Call("/users/carl", ALTERS, {}, prepare=_add_user)],
 }

@@ -23,7 +23,7 @@ from raftkafka.settings.values import LogSettings
 from raftkafka.storage.config import log_config
 
 READ_ELSEWHERE = {
-    "errors.deadletterqueue.group.enable": "coordinators/shares/dead_letters.py",
+    "errors.deadletterqueue.group.enable": "model/dead_letters.py",
     "follower.replication.throttled.replicas": "broker/fetch/throttle.py",
     "leader.replication.throttled.replicas": "broker/fetch/throttle.py",
     "min.insync.replicas": "broker/replication/reconciler.py",

@@ -1,16 +1,16 @@
 // This node's server-sent events: one stream for all pages. It reconnects automatically and closes in a hidden tab.
 //
-// Events: the node's "stats", "metadata" and "lag", and "link" (true or false) on connect and disconnect.
+// Events: the node's "stats" and "metadata", and "link" (true or false) on connect and disconnect.
 
 import { openSession, url } from "./api.js";
 
 const KEPT = 300; // five minutes of `stats`: charts do not start empty after a change of page
 const FIRST_WAIT_MS = 500;
 const LONGEST_WAIT_MS = 8_000;
-const NAMES = ["stats", "metadata", "lag"];
+const NAMES = ["stats", "metadata"];
 
 const target = new EventTarget();
-const history = { stats: [], lag: [] };
+const history = { stats: [] };
 let source = null;
 let timer = 0;
 let wait = FIRST_WAIT_MS;

@@ -139,6 +139,17 @@ KNOWN: Final = (
         "Groups would lose their offsets, and open transactions could not commit.",
     ),
     Known(
+        "the progress of redrives",
+        "DeleteGroups and DeleteShareGroupOffsets refuse `GROUP.redrive` with POLICY_VIOLATION, once it has passed dead "
+        "letters and while the share group `GROUP` exists.",
+        "The next redrive would run finished jobs again.",
+    ),
+    Known(
+        "WriteTxnMarkers with ACLs",
+        "A user also needs DESCRIBE on the producer's transactional id, if a coordinator knows one.",
+        "To another user, a live transaction looks like a hanging one, and an abort would lose a part of it.",
+    ),
+    Known(
         "the last administrator",
         "A change of users, ACLs or quotas that [locks out the last administrator](security.md#the-last-administrator) "
         "fails with POLICY_VIOLATION. Kafka makes it.",

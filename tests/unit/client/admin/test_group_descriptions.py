@@ -28,12 +28,12 @@ async def test_members_with_large_subscriptions_are_decoded_in_separate_iteratio
     ]
 
 
-async def test_the_partitions_of_each_group_are_collected_in_an_iteration_of_their_own():
+async def test_the_partitions_of_each_large_group_are_collected_in_an_iteration_of_their_own():
     collected, counts = [], [0]
 
     def members(name):
         collected.append(name)
-        yield Mock(partitions=[TopicPartition("t", 1), TopicPartition("t", 0)])
+        yield Mock(partitions=[TopicPartition("t", each) for each in reversed(range(1_000))])
 
     admin = AsyncMock(**{f"{each}.return_value": {} for each in ("list_consumer_group_offsets", "list_offsets")})
     admin.known_topics.return_value = []
@@ -42,4 +42,4 @@ async def test_the_partitions_of_each_group_are_collected_in_an_iteration_of_the
         await asyncio.sleep(0)
         counts.append(len(collected))
     assert max(after - before for before, after in pairwise(counts)) == 1
-    assert [[row.partition.partition for row in each.partitions] for each in reporting.result()] == [[0, 1]] * 3
+    assert [[row.partition.partition for row in each.partitions] for each in reporting.result()] == [[*range(1_000)]] * 3

@@ -45,7 +45,7 @@ export const rich = (text) => text.split(/(`[^`]+`|\[[a-z\d-]+\])/).map((part, a
 export const pill = (text, kind = "") => h("span.pill", { class: kind }, text);
 export const incomplete = (isComplete) => (isComplete ? "" : h("span", {}, " ", pill(t("list.incomplete"), "warn")));
 
-const STATES = { online: "good", draining: "warn", unknown: "warn", fenced: "warn", offline: "bad" };
+const STATES = { online: "good", draining: "warn", fenced: "warn", offline: "bad" };
 export const brokerState = (state) => pill(t(`broker.${state}`), STATES[state]);
 
 /** A partition's replicas in order: the leader filled, in-sync followers outlined, the others dashed. */

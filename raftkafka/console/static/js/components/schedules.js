@@ -21,7 +21,7 @@ const place = (row) => `${row.topic}-${row.partition}`;
 const shown = (row, part) => (row.is_read ? preview(row[part]) : h("span.muted", {}, t("schedule.unread")));
 
 /** `load` opens the list, which then refreshes itself. It never fails: the card needs more brokers than the rest of the page. */
-export function scheduledRecords(name, signal) {
+export function scheduledRecords(name, signal, onCancel) {
   const element = h("div");
   const about = h("div.stack", PADDED);
   const range = dueRange(() => list?.restart());
@@ -47,7 +47,7 @@ export function scheduledRecords(name, signal) {
     try {
       list = await pagedList(signal, {
         title: t("schedule.records"), rows: "records", search: t("schedule.search"), prefix: PREFIX, load: ask, fresh: { touches: () => false },
-        table: { key: (row) => `${place(row)}-${row.offset}`, short: true, empty: t("schedule.none"), columns: columns(() => list.refresh()) },
+        table: { key: (row) => `${place(row)}-${row.offset}`, short: true, empty: t("schedule.none"), columns: columns(cancelled) },
         onAnswer: (answer) => answer.next === null && answer.complete && range.isSet() && list && put(list.table.nothing, t("schedule.none.due")),
       });
       list.table.element.before(about, range.element);
@@ -56,6 +56,11 @@ export function scheduledRecords(name, signal) {
       if (!signal.aborted) put(element, card(t("schedule.records"), [problem(error), button(t("again"), startOver, { kind: "small" })]));
     }
     isOpening = false;
+  }
+
+  function cancelled() {
+    list.refresh();
+    onCancel();
   }
 
   function startOver() {
@@ -157,7 +162,7 @@ export function lostDeliveries(name, isExpected = false) {
   const line = (schedule) => h("p.warn", {}, t(schedule.topic === name ? "schedule.lost.own" : "schedule.lost.target", { count: countOf([schedule]), topic: schedule.topic }));
   get(`/topics/${segment(name)}/scheduled`, { limit: 1 }).then(
     ({ schedules }) => put(element, schedules.filter((each) => each.waiting || each.unanswered.length).map(line)),
-    (error) => put(element, h("p.warn", {}, t("schedule.lost.unknown", { why: words(error) }))),
+    (error) => put(element, h("p.warn", {}, t("schedule.lost.unknown", { why: words(error).text }))),
   );
   return element;
 }

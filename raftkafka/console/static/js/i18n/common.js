@@ -191,7 +191,6 @@ export const en = {
   "list.more": "{shown} on this page, and there may be more",
   "list.last": "{shown} on this last page",
   "broker.draining": "draining",
-  "broker.unknown": "unknown",
 };
 
 export const ko = {
@@ -385,5 +384,4 @@ export const ko = {
   "list.more": "이 쪽에 {shown}개, 더 있을 수 있음",
   "list.last": "마지막 쪽에 {shown}개",
   "broker.draining": "비우는 중",
-  "broker.unknown": "알 수 없음",
 };

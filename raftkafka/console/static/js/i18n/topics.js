@@ -79,6 +79,7 @@ export const en = {
   "figures.records": "Records counts offsets. It includes the markers of transactions, and records that compaction has removed.",
   "figures.size": "Size counts the leaders' whole segment files. After a purge, it stays until the broker deletes these files.",
   "figures.retention": "Retention deletes whole segments, once their newest record is old enough. It is checked every five minutes by default, so older records can still be there.",
+  "topic.protected": "The cluster keeps its own state in this topic, so it cannot be deleted or get more partitions.",
 };
 
 export const ko = {
@@ -160,4 +161,5 @@ export const ko = {
   "figures.records": "레코드 수는 오프셋을 센 값입니다. 트랜잭션 마커와 컴팩션으로 제거된 레코드도 포함됩니다.",
   "figures.size": "크기는 리더의 세그먼트 파일 기준입니다. 토픽을 비운 뒤에는 브로커가 파일을 지워야 줄어듭니다.",
   "figures.retention": "보존 정책은 가장 최근 레코드까지 만료된 세그먼트를 통째로 삭제합니다. 기본적으로 5분마다 검사하므로 더 오래된 레코드가 남아 있을 수 있습니다.",
+  "topic.protected": "이 토픽에는 클러스터의 상태가 저장되어 있어 삭제하거나 파티션을 추가할 수 없습니다.",
 };

@@ -3,7 +3,6 @@
 import { button, filled, head } from "../components/parts.js";
 import { get, segment } from "../api.js";
 import { h, put } from "../dom.js";
-import { allTopics } from "./topics.js";
 import { messageBrowser } from "../components/browser.js";
 import { produce } from "../components/produce.js";
 import { t } from "../i18n/texts.js";
@@ -36,12 +35,10 @@ export async function open({ root, query, signal, title }) {
 
 /** The topic with the most records per second, else the one with the most records; null where all are empty. */
 async function busiest(signal) {
-  const ask = async () => (await allTopics({ figures: true }, signal)).topics.filter(({ records }) => records !== 0);
-  let topics = await ask();
-  if (topics.length > 1 && topics.every((each) => each.records_in_per_s === null)) {
-    await new Promise((done) => setTimeout(done, FIRST_RATES_MS));
-    topics = await ask();
-  }
-  const by = (name) => (one, other) => (other[name] ?? 0) - (one[name] ?? 0);
-  return topics.sort((one, other) => by("records_in_per_s")(one, other) || by("records")(one, other))[0]?.name ?? null;
+  const first = async (sort) => (await get("/topics", { sort, descending: true, limit: 1 }, signal)).topics[0];
+  const fullest = await first("records");
+  if (fullest === undefined || fullest.records === 0) return null;
+  if (fullest.records_in_per_s === null) await new Promise((done) => setTimeout(done, FIRST_RATES_MS));
+  const fastest = await first("records_in");
+  return (fastest?.records_in_per_s > 0 ? fastest : fullest).name;
 }

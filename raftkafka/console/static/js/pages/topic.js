@@ -7,7 +7,7 @@ import { del, get, segment } from "../api.js";
 import { go, rememberAlso } from "../router.js";
 import { h, put } from "../dom.js";
 import { Table } from "../components/table.js";
-import { confirmByName } from "../components/dialog.js";
+import { confirmByName, openDialog } from "../components/dialog.js";
 import { growTopics } from "./topics.js";
 import { keepFresh } from "../fresh.js";
 import { messageBrowser } from "../components/browser.js";
@@ -15,7 +15,7 @@ import { produce } from "../components/produce.js";
 import { changeConfig, purge, retentionFirst, retentionTiles } from "../components/retention.js";
 import { say } from "../components/notice.js";
 import { lostDeliveries, scheduledRecords } from "../components/schedules.js";
-import { showHistory } from "../components/history.js";
+import { lastAgreed, showHistory } from "../components/history.js";
 import { t } from "../i18n/texts.js";
 import { topicReaders } from "./groups.js";
 
@@ -40,7 +40,7 @@ export async function open({ root, params, query, signal, title }) {
   }, { value: query.find ?? "" });
   const showPartitions = () => partitions.setRows(topic.partitions.filter(({ partition }) => String(partition).startsWith(finder.value.trim())));
   const mirrored = h("div.maybe");
-  const scheduled = scheduledRecords(name, signal);
+  const scheduled = scheduledRecords(name, signal, () => browser?.refresh());
   const delayed = h("div.maybe");
   let browser = null; // made when its tab is first opened
   function changed() {
@@ -53,7 +53,7 @@ export async function open({ root, params, query, signal, title }) {
     return browser.element;
   }
   const write = button(t("produce.action"), () => produce(name, topic.partitions.length, changed, browser?.rowsOf(name)), { kind: "primary", "data-key": "n" });
-  const grow = button(t("grow.action"), () => growTopics([{ name, id: topic.id, partitions: topic.partitions.length }]));
+  const grow = button(t("grow.action"), () => unlessProtected(t("grow.action"), topic) && growTopics([{ name, id: topic.id, partitions: topic.partitions.length }]));
   let topic = null;
   const line = await keepFresh(signal, async () => {
     topic = await get(base, {}, signal);
@@ -61,10 +61,11 @@ export async function open({ root, params, query, signal, title }) {
     browser?.dropDeleted(topic.partitions);
     configs.setRows(retentionFirst(topic.configs));
     put(tiles, tilesOf(topic, () => details.choose("configs")));
-    put(mirrored, topic.read_only ? readOnly(topic) : null);
+    put(mirrored, lastAgreed(topic.has_controller), topic.read_only ? readOnly(topic) : null);
     if (topic.has_schedules) scheduled.load();
     if (topic.has_schedules !== delayed.hasChildNodes()) put(delayed, topic.has_schedules ? scheduled.element : null);
-    write.disabled = grow.disabled = topic.read_only;
+    write.disabled = topic.read_only || topic.is_protected;
+    grow.disabled = topic.read_only;
   }, { touches: (topics) => topics === null || topics === undefined || topics.includes(name) });
   const details = tabs([
     ["messages", t("topic.messages"), messages],
@@ -81,9 +82,15 @@ export async function open({ root, params, query, signal, title }) {
       grow,
       button(t("reassign.action"), () => go("/reassign", { topics: name })),
       button(t("purge.action"), () => purge(topic, changed), { kind: "danger" }),
-      button(t("delete"), () => deleteTopic(topic), { kind: "danger" }),
+      button(t("delete"), () => unlessProtected(t("topic.delete"), topic) && deleteTopic(topic), { kind: "danger" }),
     ],
   }), line, mirrored, tiles, figures, delayed, h("section.card", { "aria-label": t("topic.card") }, details));
+}
+
+/** Says it before the user has filled in a dialog. The controller decides. */
+function unlessProtected(title, { is_protected }) {
+  if (is_protected) openDialog({ title, body: h("p", {}, t("topic.protected")) });
+  return !is_protected;
 }
 
 /** The id is the one from when the dialog opened, so a topic that is created again meanwhile stays. */

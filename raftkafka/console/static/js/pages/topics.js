@@ -6,6 +6,7 @@ import { go, rememberAlso } from "../router.js";
 import { h, put } from "../dom.js";
 import { bytesRate, number, short } from "../format.js";
 import { openDialog } from "../components/dialog.js";
+import { lastAgreed } from "../components/history.js";
 import { pagedList } from "../components/list.js";
 import { say, words } from "../components/notice.js";
 import { showOutcomes, stepThrough } from "../components/outcomes.js";
@@ -13,7 +14,6 @@ import { t } from "../i18n/texts.js";
 import { unlessDoubted } from "../components/retention.js";
 import { whole } from "../components/inputs.js";
 
-const PAGE = 1_000;
 const PARTITIONS_MAX = 10_000;
 const RATES_MS = 5_000; // as often as the node measures them
 const FIRST_RATES_MS = 1_500;
@@ -25,11 +25,13 @@ export async function open({ root, query, signal, title }) {
     list.restart();
   } });
   const chosen = h("div.bar");
+  const agreed = h("div");
   // Unlike /cluster, the partition map names the brokers to every user.
   const brokers = (await get("/partition-map", { limit: 1 }, signal)).brokers.length;
   const list = await pagedList(signal, {
     title: t("nav.topics"), search: t("topics.search"), actions: [chosen, internal], fresh: { every_ms: RATES_MS },
     load: (asked) => get("/topics", { ...asked, internal: internal.input.checked }, signal), rows: "topics",
+    onAnswer: (answer) => put(agreed, lastAgreed(answer.has_controller)),
     table: {
       key: (row) => row.name, columns: columns(brokers), selects: true, sorted: { name: "name", down: false }, empty: t("topics.none"),
       onOpen: (row) => go(`/topics/${segment(row.name)}`),
@@ -37,21 +39,8 @@ export async function open({ root, query, signal, title }) {
     },
   });
   if (list.table.given.some((row) => row.records_in_per_s === null)) setTimeout(list.refresh, FIRST_RATES_MS);
-  put(root, head(t("nav.topics"), { actions: [button(t("topics.create"), () => createTopic(brokers), { kind: "primary", "data-key": "n" })] }), list.element);
+  put(root, head(t("nav.topics"), { actions: [button(t("topics.create"), () => createTopic(brokers), { kind: "primary", "data-key": "n" })] }), agreed, list.element);
   if (query.focus === "search") setTimeout(() => list.search.focus());
-}
-
-/** Every topic, without records and sizes unless the query has `figures`. One answer has a bounded size, so it takes page after page. */
-export async function allTopics(query, signal) {
-  const topics = [];
-  let total = 0;
-  do {
-    const page = await get("/topics", { figures: false, ...query, offset: topics.length, limit: PAGE }, signal);
-    total = page.total;
-    topics.push(...page.topics);
-    if (!page.topics.length) break;
-  } while (topics.length < total);
-  return { total, topics };
 }
 
 function columns(brokers) {
