@@ -27,6 +27,7 @@ BENCHMARKS: Final = {
     "interfaces": Benchmark("interfaces.__main__", "the processor time of each interface beside that of its peer"),
     "stalls": Benchmark("stalls.__main__", "how long each API and background job holds the event loop"),
     "schemas": Benchmark("schemas", "the schema registry's requests at two sizes"),
+    "console": Benchmark("console", "the first page of each of the console's lists at two sizes"),
     "soak": Benchmark("soak.__main__", "memory and descriptors under churn, and with idle connections"),
     "slow_disk": Benchmark("slow_disk.__main__", "syncs and delays on a disk whose syncs are slow"),
     "restart": Benchmark("restart", "the start of a node that was killed under load"),

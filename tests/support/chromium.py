@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from tests.support.clusters import Cluster
-from tests.support.console.browser import CHROMIUM, Visitor, why_not
+from tests.support.console.browser import CHROMIUM, CHROMIUM_FLAGS, Visitor, why_not
 
 
 @asynccontextmanager
@@ -20,11 +20,9 @@ async def visiting(cluster: Cluster, screenshots: Path, **options: Any) -> Async
         pytest.skip(reason)
     from playwright.async_api import async_playwright
 
-    # Root has no sandbox; /dev/shm is small in containers.
-    flags = ["--no-sandbox", "--disable-dev-shm-usage", "--disable-gpu"]
     async with (
         async_playwright() as playwright,
-        await playwright.chromium.launch(executable_path=CHROMIUM, args=flags) as browser,
+        await playwright.chromium.launch(executable_path=CHROMIUM, args=CHROMIUM_FLAGS) as browser,
     ):
         visitor = Visitor(browser, cluster, screenshots)
         await visitor.enter(**options)

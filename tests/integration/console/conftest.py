@@ -16,7 +16,7 @@ import pytest_asyncio
 
 from tests.integration.console.screens import SCREENSHOTS
 from tests.support.clusters import Cluster
-from tests.support.console.browser import CHROMIUM, Visitor, why_not
+from tests.support.console.browser import CHROMIUM, CHROMIUM_FLAGS, Visitor, why_not
 from tests.support.nodes.fixtures import assert_no_traceback
 
 if TYPE_CHECKING:
@@ -54,11 +54,10 @@ async def browser() -> AsyncIterator[Browser]:
     from playwright.async_api import Error, async_playwright
 
     async with async_playwright() as playwright:
-        # Root has no sandbox; /dev/shm is small in containers.
         try:
             browser = await playwright.chromium.launch(
                 executable_path=CHROMIUM,
-                args=["--no-sandbox", "--disable-dev-shm-usage", "--disable-gpu"],
+                args=CHROMIUM_FLAGS,
                 timeout=START_MS,
             )
         except Error as error:

@@ -121,6 +121,8 @@ class Visitor:
 
 
 CHROMIUM: Final = shutil.which("chromium") or shutil.which("chromium-browser")
+CHROMIUM_FLAGS: Final = ("--no-sandbox", "--disable-dev-shm-usage", "--disable-gpu")
+"""Root has no sandbox, and /dev/shm is small in containers."""
 
 
 def why_not() -> str | None:
