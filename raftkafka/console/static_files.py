@@ -1,11 +1,13 @@
 """Serves the package's static files and the runbooks, which are read once and cached.
 
-Request paths are looked up in a table and never reach the file system.
+Request paths are looked up in a table and never reach the file system. The page names its scripts and styles
+below a digest of all files, so a browser keeps them without asking again, and a new version has other addresses.
 """
 
 from __future__ import annotations
 
 import hashlib
+import re
 from importlib.resources import files
 from importlib.resources.abc import Traversable
 from typing import Final
@@ -29,6 +31,8 @@ TYPES: Final = {
     ".txt": "text/plain; charset=utf-8",
 }
 """Content types by file extension. Other extensions are not served."""
+_VERSIONED: Final = re.compile(r"^/v/[0-9a-f]+(?=/)")
+_OWN_FILE: Final = re.compile(rb'(?<=")(?=[\w/]+\.(?:js|css)")')
 
 
 @frozen
@@ -47,7 +51,10 @@ class StaticFiles:
         if root is None:
             for name, content in runbooks().items():
                 self._put(f"/{IN_CHECKOUT}/{name}", content, TYPES[".txt"])
-        if "/index.html" in self._files:
+        etags = "".join([path + each.etag for path, each in self._files.items()])
+        self._version = f"/v/{hashlib.sha256(etags.encode()).hexdigest()[:16]}"
+        if (page := self._files.get("/index.html")) is not None:
+            self._put("/index.html", _OWN_FILE.sub(f"{self._version[1:]}/".encode(), page.content), page.content_type)
             self._files["/"] = self._files["/index.html"]
 
     @property
@@ -56,11 +63,13 @@ class StaticFiles:
 
     def answer(self, request: Request) -> Response | None:
         """Return None for an unknown path."""
-        file = self._files.get(request.scope["path"])
+        path = request.scope["path"]
+        file = self._files.get(_VERSIONED.sub("", path))
         if file is None:
             return None
-        # Browsers always revalidate by ETag, so they never mix files of two versions.
-        headers = {"etag": file.etag, "cache-control": "no-cache"}
+        # A page of another version still gets its files, for example from a node that has been upgraded since.
+        is_final = path.startswith(f"{self._version}/")
+        headers = {"etag": file.etag, "cache-control": "max-age=31536000, immutable" if is_final else "no-cache"}
         wanted = {each.strip().removeprefix("W/") for each in request.headers.get("if-none-match", "").split(",")}
         if file.etag in wanted or "*" in wanted:
             return Response(status_code=304, headers=headers)

@@ -24,9 +24,10 @@ from typing import (
     get_type_hints,
 )
 
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced_rows
 
 INT64_MAX: Final = (1 << 63) - 1
+_SIMPLE: Final = (str, int, float, types.NoneType)
 
 
 class Range(NamedTuple):
@@ -244,14 +245,16 @@ def _short(name: str) -> str:
 
 
 def as_json(value: object) -> object:
-    """Convert an API value to input for `json.dumps`."""
-    if value is None or isinstance(value, str | int | float):
+    """Convert an API value to input for `json.dumps`. May pause."""
+    if isinstance(value, _SIMPLE):
         return value
-    if isinstance(value, tuple | list):
-        return [as_json(each) for each in sliced(value)]
-    if isinstance(value, Mapping):
-        return {name: as_json(each) for name, each in value.items()}
-    return {member.name: as_json(getattr(value, member.field)) for member in members(type(value))}
+    if isinstance(value, (tuple, list)):
+        return [each if isinstance(each, _SIMPLE) else as_json(each) for each in sliced_rows(value)]
+    if hasattr(value, "__dataclass_fields__"):
+        parts = [(member.name, getattr(value, member.field)) for member in members(type(value))]
+    else:
+        parts = list(cast("Mapping[str, object]", value).items())
+    return {name: each if isinstance(each, _SIMPLE) else as_json(each) for name, each in parts}
 
 
 # The document

@@ -12,7 +12,7 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.config_values import ConfigValue, config_values
 from raftkafka.console.api.listing import ListQuery, Total
 from raftkafka.console.api.partitions import HasController
-from raftkafka.console.api.routes import Call, NoQuery, Routes
+from raftkafka.console.api.routes import Call, Routes
 from raftkafka.console.api.schema import Says
 from raftkafka.console.context import Context
 from raftkafka.console.sizes import figures_of, log_sizes
@@ -27,13 +27,21 @@ from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS
 
 
+Figures = Annotated[bool, Says("false leaves offsets and sizes null, and asks no other broker")]
+
+
 @frozen
 class TopicsQuery(ListQuery):
     sort: Literal["name", "partitions", "replication_factor", "health", "records", "size", "records_in", "bytes_in"] = (
         "name"
     )
     internal: Annotated[bool, Says("include internal topics")] = False
-    figures: Annotated[bool, Says("false leaves records and sizes null, and asks no other broker")] = True
+    figures: Figures = True
+
+
+@frozen
+class TopicQuery:
+    figures: Figures = True
 
 
 @frozen
@@ -179,10 +187,10 @@ def _tiers(rows: list[TieredPartition | None]) -> Tiers | None:
 
 
 @ROUTES.add("GET", "/topics/{topic}", "One topic with its partitions and configs")
-async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
+async def get_topic(call: Call[TopicQuery, None]) -> TopicDescription:
     context = call.context
     topic = await context.broker.topic(call.path["topic"])
-    found, sizes, tiers = await figures_of(context, [topic])
+    found, sizes, tiers = await figures_of(context, [topic]) if call.query.figures else ({}, {}, {})
     # Only a partition that lacks a replica in sync has an ELR, or a reassignment that is not about to end.
     short = [each.partition for each in topic.partitions if len(each.isr_nodes) < len(each.replica_nodes)]
     histories = {each: await context.broker.history(topic.name, each) for each in short}

@@ -251,7 +251,7 @@ async def test_ten_thousand_partitions_scroll_without_a_row_too_many(visitor: Vi
         partitions = [{**topic["partitions"][0], "partition": number} for number in range(10_000)]
         await route.fulfill(json={**topic, "partitions": partitions})
 
-    await visitor.page.route("**/api/v1/topics/ten-thousand", answer)
+    await visitor.page.route(re.compile("/api/v1/topics/ten-thousand"), answer)
     await visitor.open("/topics/ten-thousand?tab=partitions")
     grid = visitor.page.get_by_role("grid", name="Partitions")
     await grid.evaluate("grid => grid.scrollTo(0, grid.scrollHeight * 0.99)")

@@ -52,6 +52,18 @@ def test_what_has_not_changed_is_not_sent_again(files: StaticFiles) -> None:
     assert other[0] == 200
 
 
+def test_only_the_files_of_this_version_are_kept_for_good(tmp_path):
+    (tmp_path / "index.html").write_text('<script src="a.js">')
+    addresses = []
+    for content in ("old", "new"):
+        (tmp_path / "a.js").write_text(content)
+        files = StaticFiles(tmp_path)
+        addresses.append("/" + ask(files, "/")[2].decode().split('"')[1])
+    answers = [ask(files, each) for each in ("/", *addresses)]
+    assert [headers["cache-control"] for _, headers, _ in answers] == [*["no-cache"] * 2, "max-age=31536000, immutable"]
+    assert [body for _, _, body in answers[1:]] == [b"new"] * 2
+
+
 def test_our_own_pages() -> None:
     own = StaticFiles()
     assert "/" in own.paths

@@ -19,6 +19,8 @@ import { lastAgreed, showHistory } from "../components/history.js";
 import { t } from "../i18n/texts.js";
 import { topicReaders } from "./groups.js";
 
+const FIGURES_LATER_ABOVE = 500; // partitions: the page opens before their leaders have told offsets and sizes
+
 export async function open({ root, params, query, signal, title }) {
   const name = params.topic;
   const base = `/topics/${segment(name)}`;
@@ -43,20 +45,22 @@ export async function open({ root, params, query, signal, title }) {
   const scheduled = scheduledRecords(name, signal, () => browser?.refresh());
   const delayed = h("div.maybe");
   let browser = null; // made when its tab is first opened
+  let reading = null;
   function changed() {
     line.refresh();
     browser?.refresh();
   }
   function messages() {
     browser = messageBrowser(query, signal, name);
-    browser.refresh();
+    reading = browser.refresh();
     return browser.element;
   }
   const write = button(t("produce.action"), () => produce(name, topic.partitions.length, changed, browser?.rowsOf(name)), { kind: "primary", "data-key": "n" });
   const grow = button(t("grow.action"), () => unlessProtected(t("grow.action"), topic) && growTopics([{ name, id: topic.id, partitions: topic.partitions.length }]));
   let topic = null;
   const line = await keepFresh(signal, async () => {
-    topic = await get(base, {}, signal);
+    const outline = topic === null ? await get(base, { figures: false }, signal) : null;
+    topic = outline?.partitions.length > FIGURES_LATER_ABOVE ? outline : await get(base, {}, signal);
     showPartitions();
     browser?.dropDeleted(topic.partitions);
     configs.setRows(retentionFirst(topic.configs));
@@ -73,6 +77,7 @@ export async function open({ root, params, query, signal, title }) {
     ["configs", t("configs"), () => h("div", {}, configs.element, h("p.small.muted.foot", {}, t("topic.id", { id: topic.id })))],
     ["groups", t("topic.groups"), () => topicReaders(name, signal)],
   ], { chosen: query.tab ?? (topic.restoring ? "partitions" : "messages"), onChoose: (tab) => rememberAlso({ tab }) });
+  if (topic.partitions.length > FIGURES_LATER_ABOVE) Promise.resolve(reading).then(line.refresh);
   const figures = h("details.small.muted", {}, h("summary", {}, t("figures.title")), ["records", "size", "retention"].map((each) => h("p", {}, t(`figures.${each}`))));
   put(root, head(name, {
     trail: [[t("nav.topics"), "/topics"]],
