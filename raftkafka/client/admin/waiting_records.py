@@ -29,6 +29,8 @@ Entry = tuple[int, int]
 """A due time, and an offset in one partition."""
 ASKED_MAX: Final = 500
 """The entries of one request."""
+SPARE_MAX: Final = 10_000
+"""So many records may be listed to save a second request, which a leader of release 0.6.0 cannot read."""
 
 
 class NextRecord(NamedTuple):
@@ -72,10 +74,11 @@ class DueOrder:
         return taken
 
     async def _refill(self, count: int) -> None:
-        """Each partition is asked for twice its share at first, and for twice as many each further time."""
+        """Each partition is asked for at least twice its share at first, and for twice as many each further time."""
         places, self._drained = self._drained, []
         share = max(count // len(self._starts), self._limits.get(places[0], 1))
-        limit = max(1, min(2 * share, LISTED_MAX, LISTED_TOTAL_MAX // len(places)))
+        wanted = max(2 * share, min(count, SPARE_MAX // len(places)))
+        limit = max(1, min(wanted, LISTED_MAX, LISTED_TOTAL_MAX // len(places)))
         found = await _listed_from(self._admin, {each: self._starts[each] for each in places}, limit)
         for place, described in found.items():
             listed = deque([NextRecord(each.due_ms, place, each.offset, each.refusal) for each in described.next])

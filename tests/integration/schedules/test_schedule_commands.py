@@ -11,6 +11,7 @@ import pytest
 
 from raftkafka.client import Admin, NewTopic, Producer, TopicPartition
 from raftkafka.client.admin import dead_letters
+from raftkafka.coordinators.schedules.table import Schedules
 from raftkafka.model.api.partitions import NewPartitions
 from raftkafka.model.risks import Action
 from raftkafka.model.schedules import TARGET_CONFIG, schedule_of
@@ -104,6 +105,25 @@ async def test_the_next_records_of_all_partitions_are_shown_and_a_cancelled_one_
     await cluster.advance(DAY_S)
     await until_waiting(cluster, 1)
     assert [each for each in await delivered(cluster, at_least=2) if each] == [b"day"]
+
+
+async def test_a_short_list_asks_only_what_a_leader_of_the_previous_release_can_read(monkeypatch):
+    starts, describe = set(), Schedules.describe
+
+    def noting(self, key, limit, start):
+        starts.add(start)
+        return describe(self, key, limit, start)
+
+    monkeypatch.setattr(Schedules, "describe", noting)
+    async with Cluster(topics={TARGET: 4}) as cluster:
+        await schedule(cluster, *[(b"soon", HOUR_S)] * 25)
+        async with Producer(cluster.bootstrap) as producer:
+            for partition in (1, 2, 3):
+                await producer.send(SCHEDULE, b"late", partition=partition, headers=due_in(DAY_S))
+        await until_waiting(cluster, 25)
+        found = await document(f"schedule describe {TARGET} --limit 20", cluster)
+    assert [(each["partition"], each["offset"]) for each in found["next"]] == [(0, each) for each in range(20)]
+    assert starts == {(0, 0)}
 
 
 async def test_wrong_names_and_places_get_one_clear_error(cluster):
