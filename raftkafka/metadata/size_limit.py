@@ -37,7 +37,7 @@ class SizeLimit:
         Raises:
             ApiError: POLICY_VIOLATION, they add to an image that has no room for them.
         """
-        if not any(map(_adds, sliced(decided))):
+        if not any(_adds(each) and not _replaces(image, each) for each in sliced(decided)):
             return
         if self._estimate is None or (self._estimate + size > IMAGE_BYTES_MAX and image is not self._refused_at):
             self._estimate = sum(map(len, sliced(snapshot.pieces(image))))
@@ -47,6 +47,11 @@ class SizeLimit:
             raise ApiError(ErrorCode.POLICY_VIOLATION, text)
         self._estimate += GROWTH_FACTOR * size
         self._refused_at = None
+
+
+def _replaces(image: Image, command: Command) -> bool:
+    """The deletion of a topic creates its schedules again, and must work when nothing else has room."""
+    return isinstance(command, commands.CreateTopic) and command.name in image.topic_ids
 
 
 def _adds(command: Command) -> bool:

@@ -19,10 +19,12 @@ from raftkafka.metadata.commands import (
     LeaveOffice,
 )
 from raftkafka.metadata.decide import Decision
+from raftkafka.metadata.decide.deletions import deletion_of
 from raftkafka.model.api.broker_lifecycle import BrokerHeartbeatResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import SUPPORTED
 from raftkafka.model.ids import NodeId, TopicId
+from raftkafka.model.schedules import TARGET_CONFIG
 from raftkafka.ports.consensus import NotLeaderError, OutcomeUnknownError
 
 
@@ -206,6 +208,15 @@ async def test_the_metadata_stops_growing_before_it_outgrows_a_snapshot(leading,
 
     await submit(leading, deciding(*[DeleteTopic(topic_id=each) for each in leading.store.image.topics]))
     assert (await submit(leading, create(100)))[0].is_fenced is False
+
+
+async def test_a_topic_with_a_schedule_is_deleted_from_full_metadata(leading, monkeypatch):
+    later = CreateTopic(name="later", topic_id=b"s" * 16, partitions=((1,),), configs={TARGET_CONFIG: "t1"})
+    await submit(leading, create(1), deciding(later))
+    monkeypatch.setattr(size_limit, "IMAGE_BYTES_MAX", 0)
+    image = leading.store.image
+    await leading.queue.submit(deciding(*deletion_of(image, [image.topic_by_name("t1")])))
+    assert leading.store.image.topic_ids.keys() == {"later"}
 
 
 async def test_the_queue_is_bounded(leading, monkeypatch):
