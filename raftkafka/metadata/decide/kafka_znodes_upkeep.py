@@ -31,12 +31,13 @@ def upkeep(image: Image, *, delete_topic_enable: bool) -> Iterator[Command]:
     if node is not None and not node.child_count:
         # The election has been committed together with the node.
         yield _gone(ELECT, node)
-    for name in image.znodes.children(DELETE_TOPICS):
+    names = list(image.znodes.children(DELETE_TOPICS))
+    if delete_topic_enable:
+        # Together, or a schedule that is among them would come back with the deletion of its target.
+        yield from deletion_of(image, list(filter(None, map(image.topic_by_name, names))))
+    for name in names:
         path = paths.join(DELETE_TOPICS, name)
         node = image.znodes.get(path)
-        topic = image.topic_by_name(name)
-        if topic is not None and delete_topic_enable:
-            yield from deletion_of(image, [topic])
         if node is not None and not node.child_count:
             yield _gone(path, node)
 

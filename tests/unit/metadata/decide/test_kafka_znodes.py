@@ -275,6 +275,19 @@ def test_a_deletion_by_a_node_empties_the_schedules_of_the_topic(tool):
     assert (left.name, left.configs, left.topic_id != old_id) == ("later", configs, True)
 
 
+@pytest.mark.parametrize("schedule", ["later", "u"])
+def test_a_schedule_whose_node_waits_beside_that_of_its_target_is_deleted(tool, schedule):
+    tool.cluster.create("t", (1,))
+    configs = {"schedule.target.topic": "t"}
+    tool.cluster.apply(CreateTopic(name=schedule, topic_id=b"s" * 16, partitions=((1,),), configs=configs))
+    tool.enabled = False
+    for name in ("t", schedule):
+        tool.ask(new(f"/admin/delete_topics/{name}", None))
+    tool.enabled = True
+    tool.upkeep()
+    assert not tool.image.topics
+
+
 def test_a_topic_that_is_not_there_or_may_not_be_deleted_only_makes_its_node_go(tool):
     tool.ask(new("/admin/delete_topics/none", None))
     tool.upkeep()
