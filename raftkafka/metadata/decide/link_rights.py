@@ -186,7 +186,7 @@ def _altered(
     image: Image, subject: api.QuotaSubject, change: api.QuotaOperation, told: Differences[api.QuotaSubject]
 ) -> tuple[Command, ...]:
     entry = api.QuotaAlteration(entity=subject, operations=(change,))
-    decision = decide_alter_quotas(image, api.AlterClientQuotas(entries=(entry,)))
+    decision = decide_alter_quotas(image, api.AlterClientQuotas(entries=(entry,)), is_copy=True)
     response = decision.respond(image)
     if response.entries[0].error_code:
         told.refused.append((subject, response.entries[0].error_message or ""))

@@ -26,8 +26,13 @@ from raftkafka.model.slices import sliced
 ENTRIES_PER_REQUEST_MAX: Final = 1_000
 
 
-def decide_alter_quotas(image: Image, request: api.AlterClientQuotas) -> Decision[api.AlterClientQuotasResponse]:
-    """Set and remove quotas, or with `validate_only` say whether that is possible."""
+def decide_alter_quotas(
+    image: Image, request: api.AlterClientQuotas, *, is_copy: bool = False
+) -> Decision[api.AlterClientQuotasResponse]:
+    """Set and remove quotas, or with `validate_only` say whether that is possible.
+
+    A link's copy may name any user, as its copies of ACLs do.
+    """
     commands: list[Alter | SetIpRate] = []
     answers: list[api.AlteredQuota] = []
     seen: set[QuotaEntity | str] = set()
@@ -58,7 +63,7 @@ def decide_alter_quotas(image: Image, request: api.AlterClientQuotas) -> Decisio
                 raise ApiError(ErrorCode.INVALID_REQUEST, "Each entity must appear at most once.")
             seen.add(entity)
             if any(value is not None for value in command.quotas.values()):
-                if why := why_misleading_entity(image, entity):
+                if not is_copy and (why := why_misleading_entity(image, entity)):
                     raise ApiError(ErrorCode.INVALID_REQUEST, why)
                 known += entity not in image.client_quotas
             if known > ENTITIES_MAX:

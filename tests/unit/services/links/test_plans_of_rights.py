@@ -192,6 +192,12 @@ def test_the_quotas_of_an_entity_are_replaced_and_one_that_is_refused_holds_back
     assert [(each, bool(why)) for each, why in told.refused] == [(ANN, True), (BOB, True), (foreign, True)]
 
 
+def test_the_quota_of_a_name_that_no_new_user_may_have_is_copied():
+    here = linked()
+    told = follow_told_quotas(here, {client_subject("User:ann", None): {RATE: 2.0}})
+    assert (here.image.client_quotas, told.refused) == ({QuotaEntity("User:ann", None): {RATE: 2.0}}, [])
+
+
 def test_a_mutation_rate_is_copied():
     here, theirs = linked(), {"controller_mutation_rate": 0.5, RATE: 2.0}
     told = follow_told_quotas(here, {ANN: theirs})
