@@ -19,6 +19,8 @@ _BLANK_LETTERS: Final = re.compile(
 """Unicode counts these as letters, marks or symbols, but they show nothing."""
 _MIXED_ALPHABETS: Final = re.compile(r"[A-Za-z][\u0370-\u052f]|[\u0370-\u052f][A-Za-z]")
 """A Greek or Cyrillic letter beside a Latin one."""
+_ORDINARY_LETTERS: Final = re.compile(r"[\u0e33\u0eb3]")
+"""The vowel AM of Thai and Lao. NFKC splits it, although this is how it is written."""
 
 
 def has_password(image: Image, user: str) -> bool:
@@ -56,6 +58,6 @@ def _why_misleading(user: str) -> str | None:
         return None  # the CA decides how the subject of a certificate is spelled
     if "  " in user:
         return "has several spaces in a row"
-    if _MIXED_ALPHABETS.search(user) or not unicodedata.is_normalized("NFKC", user):
+    if _MIXED_ALPHABETS.search(user) or not unicodedata.is_normalized("NFKC", _ORDINARY_LETTERS.sub("-", user)):
         return "has a character that looks like another one"
     return None

@@ -225,7 +225,8 @@ async def test_a_look_alike_gets_no_password_quota_or_acl(office):
 
 
 async def test_unusual_names_are_accepted(office):
-    for name in ["ann lee", "CN=ann,O=Two  Spaces", "김하늘", "\u0440\u0438\u0442\u0430", "ren\xe9", "user:17"]:
+    other_scripts = ["김하늘", "\u0440\u0438\u0442\u0430", "\u0e19\u0e49\u0e33"]
+    for name in ["ann lee", "CN=ann,O=Two  Spaces", *other_scripts, "ren\xe9", "user:17"]:
         for request in creations(name):
             assert not await codes(office, request), (name, request)
 
