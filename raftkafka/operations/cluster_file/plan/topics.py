@@ -52,7 +52,9 @@ def plan_topics(plan: Plan, wanted: Mapping[str, Topic], state: State, brokers: 
         else:
             plan.changes += changes
     unlisted = set(plan.unlisted("topics", existing, wanted))
-    for name in sorted(unlisted):
+    targets = {name: target for name, each in existing.items() if (target := target_of(each.configs))}
+    # Schedules go first: the deletion of their target gives them new ids, which a later request would not know.
+    for name in sorted(unlisted, key=lambda each: (each not in targets, each)):
         if (queue := queue_topic_of(name)) is not None and queue not in unlisted:
             continue  # Without its marks, a queue would run its cancelled jobs.
         if name != owner_of(name) and owner_of(name) in wanted:
@@ -64,6 +66,10 @@ def plan_topics(plan: Plan, wanted: Mapping[str, Topic], state: State, brokers: 
         else:
             needs = {Guard.TOPIC_DELETION: "its records are deleted"}
             plan.add_deletion(Change(step=Step.DELETE_TOPICS, row=name, text=f"- topic {name}", needs=needs))
+    deleted = {each.row for each in plan.changes if each.step is Step.DELETE_TOPICS}
+    for name, target in targets.items():
+        if target in deleted and name not in deleted:
+            plan.notes.append(f"deleting topic {target} also deletes the records that wait in its schedule {name}")
     added = sum([each.size for each in plan.changes if each.step in (Step.CREATE_TOPICS, Step.GROW_TOPICS)])
     plan.check_limit(added + sum([each.partitions or 0 for each in existing.values()]), PARTITIONS_MAX, "partitions")
 

@@ -155,6 +155,15 @@ def test_fewer_partitions_and_another_replication_factor_are_mistakes():
     assert [each.line for each in planned(form.format(2, 3), form.format(1, 2)).mistakes] == [3, 4]
 
 
+def test_a_schedule_is_deleted_before_its_target_or_named_as_emptied():
+    later = "t-later: {configs: {schedule.target.topic: t}}"
+    before = f"topics: {{t: {{}}, {later}}}"
+    both = planned(before, "topics: {}")
+    assert ([each.row for each in both.in_order()], both.notes) == (["t-later", "t"], [])
+    (note,) = planned(before, f"topics: {{{later}}}").notes
+    assert note == "deleting topic t also deletes the records that wait in its schedule t-later"
+
+
 def test_held_topics_and_schemas_stay():
     before, held = "topics: {t: {partitions: 1}, _schemas: {}}", {"t": "it is being restored"}
     assert not planned(before, "topics: {}", held=held).changes
