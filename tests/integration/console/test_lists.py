@@ -132,3 +132,9 @@ async def test_typed_numbers_and_times_are_read_strictly(visitor):
         },
     }.items():
         assert await visitor.page.evaluate(read, [reader, "text", list(cases)]) == list(cases.values())
+
+
+async def test_a_page_whose_script_cannot_be_fetched_says_so_in_plain_words(visitor):
+    await visitor.page.route("**/pages/quotas.js", lambda route: route.abort())
+    await visitor.open("/quotas")
+    assert await visitor.page.locator("main .problem").inner_text() == "The node does not respond."

@@ -2,7 +2,7 @@
 // Pages import the router, so it imports no page: app.js passes it the table of routes.
 
 import { h, put } from "./dom.js";
-import { forgetUnanswered, isDenied, queryString } from "./api.js";
+import { ApiError, forgetUnanswered, isDenied, queryString } from "./api.js";
 import { t } from "./i18n/texts.js";
 import { problem } from "./components/notice.js";
 
@@ -65,6 +65,11 @@ function decoded(part) {
   }
 }
 
+/** A module that cannot be fetched fails with a TypeError, in the browser's own words. */
+function unreached(error) {
+  throw error instanceof TypeError ? new ApiError(0, "UNREACHABLE", "") : error;
+}
+
 async function show() {
   leaving.abort();
   forgetUnanswered();
@@ -83,7 +88,7 @@ async function show() {
   const patience = setTimeout(() => put(shown.main, h("div.loading", {}, t("loading"))), 300);
   try {
     if (found === null) throw new Error(t("router.nothing", { path }));
-    await (await found.load()).open(view);
+    await (await found.load().catch(unreached)).open(view);
   } catch (error) {
     if (signal.aborted || error.name === "AbortError") return;
     const heading = isDenied(error) ? t(`nav.${found.entry}`) : t("router.failed");
