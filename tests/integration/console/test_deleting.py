@@ -125,3 +125,15 @@ async def test_purged_messages_leave_a_live_list(visitor):
     await visitor.dialog_button("Purge").click()
     await rows.first.wait_for(state="detached")
     await eventually(shows_a_new_message, "the stream goes on")
+
+
+async def test_the_messages_of_a_topic_that_is_created_again_leave_its_page(visitor):
+    visitor.expected_statuses = {404, 409, 503}
+    await visitor.cluster.create_topic("reborn")
+    await write(visitor, "reborn", 0)
+    await visitor.open("/topics/reborn")
+    await visitor.row("Messages", "0-0").wait_for()
+    async with Admin(visitor.cluster.bootstrap) as admin:
+        await admin.delete_topics(["reborn"])
+    await visitor.cluster.create_topic("reborn")
+    await visitor.row("Messages", "0-0").wait_for(state="detached")

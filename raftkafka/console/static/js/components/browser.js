@@ -129,11 +129,20 @@ export function messageBrowser(query, signal, only = null) {
     return isLive && shown !== null ? undefined : begin(isLive);
   }
 
+  /** The topic was created again, so the rows are those of another one. */
+  function startOver() {
+    const wasLive = isLive;
+    halt();
+    show(null);
+    return begin(wasLive);
+  }
+
   draw();
   return {
     element: h("div.messages", {}, h("div.inside", {}, form.element), failure, gaps, h("div.bar.results", {}, note, h("div.bar.end", {}, follow, exporting)), table.element, h("div.more", {}, more)),
     form,
     refresh,
+    startOver,
     dropDeleted: (partitions) => shown instanceof Following && shown.dropDeleted(partitions),
     rowsOf: (topic) => (shown?.topic === topic ? shown.rows : []),
     fail,

@@ -60,7 +60,9 @@ export async function open({ root, params, query, signal, title }) {
   let topic = null;
   const line = await keepFresh(signal, async () => {
     const outline = topic === null ? await get(base, { figures: false }, signal) : null;
+    const before = topic;
     topic = outline?.partitions.length > FIGURES_LATER_ABOVE ? outline : await get(base, {}, signal);
+    if (before !== null && before.id !== topic.id) browser?.startOver();
     showPartitions();
     browser?.dropDeleted(topic.partitions);
     configs.setRows(retentionFirst(topic.configs));
