@@ -7,6 +7,7 @@ import asyncio
 import pytest
 
 from raftkafka.client import Admin, Producer, TopicPartition
+from tests.support.groups.share_queue import TAKES_LETTERS
 from tests.support.waiting import eventually
 
 TIMED_OUT = {"status": 504, "json": {"error": {"code": "REQUEST_TIMED_OUT", "message": "too slow"}}}
@@ -137,3 +138,16 @@ async def test_the_messages_of_a_topic_that_is_created_again_leave_its_page(visi
         await admin.delete_topics(["reborn"])
     await visitor.cluster.create_topic("reborn")
     await visitor.row("Messages", "0-0").wait_for(state="detached")
+
+
+async def test_the_dialogs_say_what_workers_and_redrives_lose(visitor):
+    for topic, action, text in (
+        ("dlq.losing", "Purge", "can no longer be sent back"),
+        ("__retry.losing.mails", "Delete", "will never be done"),
+        ("__retry.losing.__sent-alone", "Delete", "the next redrive sends them again"),
+        ("tasks-marks.losing", "Delete", "those jobs can run again"),
+    ):
+        await visitor.cluster.create_topic(topic, **(TAKES_LETTERS if topic.startswith("dlq.") else {}))
+        await visitor.open(f"/topics/{topic}")
+        await visitor.button(action).click()
+        await visitor.page.locator("dialog .warn", has_text=text).wait_for()

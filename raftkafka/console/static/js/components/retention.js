@@ -12,6 +12,9 @@ import { t } from "../i18n/texts.js";
 const NO_LIMIT = 2 ** 63;
 const DOUBTED_BELOW_MS = 60_000;
 const SCHEMAS_TOPIC = "_schemas";
+const TAKES_LETTERS = "errors.deadletterqueue.group.enable";
+/** The topics in which workers and redrives keep their state. The first match counts. */
+const STATES = [["sent_alone", /^__retry\..+\.__sent-alone$/], ["retries", /^__retry\./], ["marks", /^tasks-marks\./]];
 
 /** Null for a user who may not see the configs. A limit that is off is null too. */
 function retentionOf(configs) {
@@ -93,13 +96,20 @@ function refusalOf({ name, internal, is_schedule, restoring, read_only, configs,
   return leaderless ? t("purge.leaderless", { leaderless, all: partitions.length }) : null;
 }
 
+/** For the dialogs that purge and delete: what the topic's records mean to the groups and workers. Null for an ordinary topic. */
+export function lostState(name, configs) {
+  const takesLetters = configs.some((each) => each.name === TAKES_LETTERS && each.value === "true");
+  const kind = takesLetters ? "letters" : STATES.find(([, pattern]) => pattern.test(name))?.[0];
+  return kind ? h("p.warn", {}, t(`lost.${kind}`)) : null;
+}
+
 /** Calls `onDone` after a failure too, because each leader purges on its own. */
 export function purge(topic, onDone) {
   const { name } = topic;
   const refusal = refusalOf(topic);
   if (refusal !== null) return openDialog({ title: t("purge.title"), body: h("p", {}, refusal) });
   const text = t("purge.text") + (topic.has_schedules ? ` ${t(topic.is_schedule ? "purge.schedule" : "purge.target")}` : "");
-  return confirmByName({ title: t("purge.title"), text, name, label: t("type_name"), action: t("purge.action"), run: async () => {
+  return confirmByName({ title: t("purge.title"), text, more: lostState(name, topic.configs), name, label: t("type_name"), action: t("purge.action"), run: async () => {
     try {
       await post(`/topics/${segment(name)}/purge`, { confirm: name, topic_id: topic.id });
     } catch (error) {

@@ -79,6 +79,10 @@ export const en = {
   "figures.records": "Records counts offsets. It includes the markers of transactions, and records that compaction has removed.",
   "figures.size": "Size counts the leaders' whole segment files. After a purge, it stays until the broker deletes these files.",
   "figures.retention": "Retention deletes whole segments, once their newest record is old enough. It is checked every five minutes by default, so older records can still be there.",
+  "lost.letters": "This topic takes dead letters. Its failed jobs and records can no longer be sent back. A share group that names this topic needs it for new letters.",
+  "lost.retries": "This is the retry topic of a share group. The jobs and records that wait in it will never be done.",
+  "lost.marks": "This topic says which jobs are cancelled, and which dead letters are settled. Without it, those jobs can run again.",
+  "lost.sent_alone": "This topic says which dead letters were sent back alone. Without it, the next redrive sends them again.",
   "topic.protected": "The cluster keeps its own state in this topic, so it cannot be deleted or get more partitions.",
 };
 
@@ -161,5 +165,9 @@ export const ko = {
   "figures.records": "레코드 수는 오프셋을 센 값입니다. 트랜잭션 마커와 컴팩션으로 제거된 레코드도 포함됩니다.",
   "figures.size": "크기는 리더의 세그먼트 파일 기준입니다. 토픽을 비운 뒤에는 브로커가 파일을 지워야 줄어듭니다.",
   "figures.retention": "보존 정책은 가장 최근 레코드까지 만료된 세그먼트를 통째로 삭제합니다. 기본적으로 5분마다 검사하므로 더 오래된 레코드가 남아 있을 수 있습니다.",
+  "lost.letters": "데드 레터를 받는 토픽입니다. 여기에 있는 실패한 작업과 레코드는 더 이상 다시 보낼 수 없습니다. 이 토픽을 지정한 공유 그룹이 새 데드 레터를 쓰려면 이 토픽이 필요합니다.",
+  "lost.retries": "공유 그룹의 재시도 토픽입니다. 여기에서 대기 중인 작업과 레코드는 처리되지 않습니다.",
+  "lost.marks": "취소된 작업과 처리가 끝난 데드 레터를 기록하는 토픽입니다. 이 기록이 없으면 해당 작업이 다시 실행될 수 있습니다.",
+  "lost.sent_alone": "따로 다시 보낸 데드 레터를 기록하는 토픽입니다. 이 기록이 없으면 다음에 전체를 다시 보낼 때 중복 전송됩니다.",
   "topic.protected": "이 토픽에는 클러스터의 상태가 저장되어 있어 삭제하거나 파티션을 추가할 수 없습니다.",
 };

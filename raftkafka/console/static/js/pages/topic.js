@@ -12,7 +12,7 @@ import { growTopics } from "./topics.js";
 import { keepFresh } from "../fresh.js";
 import { messageBrowser } from "../components/browser.js";
 import { produce } from "../components/produce.js";
-import { changeConfig, purge, retentionFirst, retentionTiles } from "../components/retention.js";
+import { changeConfig, lostState, purge, retentionFirst, retentionTiles } from "../components/retention.js";
 import { say } from "../components/notice.js";
 import { lostDeliveries, scheduledRecords } from "../components/schedules.js";
 import { lastAgreed, showHistory } from "../components/history.js";
@@ -101,10 +101,10 @@ function unlessProtected(title, { is_protected }) {
 }
 
 /** The id is the one from when the dialog opened, so a topic that is created again meanwhile stays. */
-function deleteTopic({ name, id, partitions, read_only, restoring, has_schedules }) {
+function deleteTopic({ name, id, partitions, configs, read_only, restoring, has_schedules }) {
   confirmByName({
     title: t("topic.delete"), text: t("topic.delete.text", { count: partitions.length }) + (read_only ? ` ${t(restoring ? "topic.restoring" : "topic.delete.mirrored")}` : ""), name, label: t("type_name"), action: t("delete"),
-    more: [lostDeliveries(name, has_schedules), h("p", {}, t("topic.delete.others"))],
+    more: [lostState(name, configs), lostDeliveries(name, has_schedules), h("p", {}, t("topic.delete.others"))],
     run: async () => {
       await del(`/topics/${segment(name)}`, { confirm: name, topic_id: id });
       say(t("topic.deleted", { name }));
