@@ -232,13 +232,24 @@ async def test_a_retention_of_milliseconds_is_questioned(visitor: Visitor) -> No
     await visitor.open("/topics")
     await visitor.button("Create topic").click()
     await visitor.fill("Name", "brief")
-    await visitor.fill("Settings", "retention.ms=3")
+    await visitor.page.locator("dialog .hint", has_text="7d").wait_for()
+    await visitor.fill("Settings", "retention.ms=+3\nretention.bytes=10")
     await visitor.dialog_button("Create").click()
     await visitor.page.get_by_text("retention.ms=3 means 3 milliseconds").wait_for()
+    await visitor.page.get_by_text("retention.bytes=10 means 10 B").wait_for()
     async with Admin(visitor.cluster.bootstrap) as admin:
         assert "brief" not in await admin.list_topics()
     await visitor.dialog_button("Yes, use it").click()
     await visitor.shows("/topics/brief")
+    await visitor.page.get_by_role("tab", name="Settings").click()
+    await visitor.button("Edit retention.ms").click()
+    await visitor.page.locator("dialog .hint", has_text="7d").wait_for()
+    await visitor.dialog_button("Cancel").click()
+    await visitor.button("Edit cleanup.policy").click()
+    await visitor.fill("Value", "")
+    await visitor.dialog_button("Save").click()
+    await visitor.page.get_by_text("no record is ever deleted or compacted").wait_for()
+    assert await config_of(visitor, "brief", "cleanup.policy") == "delete"
 
 
 async def test_a_setting_that_a_colleague_has_changed_is_not_overwritten(visitor: Visitor) -> None:

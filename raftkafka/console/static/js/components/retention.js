@@ -11,6 +11,7 @@ import { t } from "../i18n/texts.js";
 
 const NO_LIMIT = 2 ** 63;
 const DOUBTED_BELOW_MS = 60_000;
+const DOUBTED_BELOW_BYTES = 100_000;
 const SCHEMAS_TOPIC = "_schemas";
 const TAKES_LETTERS = "errors.deadletterqueue.group.enable";
 /** The topics in which workers and redrives keep their state. The first match counts. */
@@ -50,8 +51,10 @@ export function retentionTiles(topic, configs, showConfigs) {
 function doubtsOf(configs) {
   return Object.entries(configs).flatMap(([name, value]) => {
     if (name === "cleanup.policy" && value === "") return [t("doubt.no_policy")];
-    const isBrief = /retention\.ms$/.test(name) && /^\d+$/.test(value) && Number(value) < DOUBTED_BELOW_MS;
-    return isBrief ? [t("doubt.brief", { name, value, period: period(Number(value)) })] : [];
+    const plain = /^\+?\d+$/.test(value) ? Number(value) : Infinity;
+    if (name.endsWith("retention.ms") && plain < DOUBTED_BELOW_MS) return [t("doubt.brief", { name, value: String(plain), period: period(plain) })];
+    if (name.endsWith("retention.bytes") && plain < DOUBTED_BELOW_BYTES) return [t("doubt.small", { name, value: String(plain), size: bytes(plain) })];
+    return [];
   });
 }
 

@@ -76,7 +76,7 @@ function createTopic(brokers) {
   const name = field(t("name"), { mono: true, required: true, maxlength: "249" });
   const partitions = field(t("partitions"), { type: "number", value: "3", min: "1", required: true });
   const factor = field(t("replication_factor"), { type: "number", value: String(Math.min(3, brokers)), min: "1", required: true });
-  const configs = field(t("configs"), { type: "textarea", hint: t("topics.configs.hint"), placeholder: "retention.ms=86400000" });
+  const configs = field(t("configs"), { type: "textarea", hint: t("topics.configs.hint"), placeholder: "retention.ms=7d" });
   const wanted = (validate_only) => ({ name: filled(name), partitions: whole(partitions, { least: 1, most: PARTITIONS_MAX }), replication_factor: whole(factor, { least: 1, most: brokers }), configs: pairs(configs.input.value), validate_only });
   openDialog({
     title: t("topics.create"),
