@@ -8,7 +8,7 @@ from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.console.api.config_values import ConfigValue, config_values
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Says
-from raftkafka.console.api.topic_changes import AlterConfigs, alter_configs
+from raftkafka.console.api.topic_changes import AlterConfigs, alter_configs, check_shown
 from raftkafka.metadata.group_configs import GROUP_CONFIGS
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.frozen import frozen
@@ -30,4 +30,6 @@ async def get_group_configs(call: Call[NoQuery, None]) -> GroupConfigs:
 
 @ROUTES.add("PATCH", "/groups/{group}/configs", "Set configs of a group, or go back to their defaults")
 async def alter_group_configs(call: Call[NoQuery, AlterConfigs]) -> None:
-    await alter_configs(call, ConfigResource(ResourceType.GROUP, call.path["group"]))
+    group = ConfigResource(ResourceType.GROUP, call.path["group"])
+    await check_shown(call, group)
+    await alter_configs(call, group)

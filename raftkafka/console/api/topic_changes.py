@@ -54,14 +54,14 @@ class AlterConfigs:
 
     set: Configs = field(default_factory=dict)
     delete: Annotated[tuple[str, ...], Size(0, 100), Says("names that go back to the default")] = ()
+    shown: Annotated[
+        Mapping[str, str | None], Size(0, 100), Says("values that the caller has read; 409 if one has changed since")
+    ] = field(default_factory=dict)
 
 
 @frozen
 class AlterTopicConfigs(AlterConfigs):
     topic_id: TopicId = None
-    shown: Annotated[
-        Mapping[str, str | None], Size(0, 100), Says("values that the caller has read; 409 if one has changed since")
-    ] = field(default_factory=dict)
 
 
 @frozen
@@ -135,11 +135,18 @@ async def check_topic_configs(call: Call[NoQuery, AlterTopicConfigs]) -> Checked
 
 async def _topic_with_shown_configs(call: Call[NoQuery, AlterTopicConfigs]) -> TopicMetadata:
     """Raises HttpError if the topic or one of the shown values has changed."""
-    topic, shown = await _same_topic(call, call.body.topic_id), call.body.shown
-    for each in (await call.context.broker.configs(topic.name, tuple(shown)) if shown else None) or ():
+    topic = await _same_topic(call, call.body.topic_id)
+    await check_shown(call, ConfigResource(ResourceType.TOPIC, topic.name))
+    return topic
+
+
+async def check_shown(call: Call[NoQuery, AlterConfigs], resource: ConfigResource) -> None:
+    """Raises HttpError if one of the shown values has changed."""
+    shown = call.body.shown
+    found = await call.context.broker.configs(resource.name, tuple(shown), kind=resource.type) if shown else None
+    for each in found or ():
         if each.name in shown and each.value != shown[each.name]:
             raise changed_meanwhile(f"{each.name} has meanwhile become {each.value!r}")
-    return topic
 
 
 def _plain(configs: Mapping[str, str]) -> dict[str, str]:

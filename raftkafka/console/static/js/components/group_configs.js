@@ -14,7 +14,7 @@ export async function groupConfigs(id, shared, signal) {
   const matters = ({ name, source }) => (shared ? /^(share|errors)\./ : /^consumer\./).test(name) || source === "DYNAMIC_GROUP_CONFIG";
   const path = `/groups/${segment(id)}/configs`;
   const table = new Table({ label: t("configs"), key: (row) => row.name, short: true, empty: t("group.configs.denied"), columns: configColumns((row) => editConfig(row, async (change) => {
-    await patch(path, change);
+    await patch(path, { ...change, shown: { [row.name]: row.value } });
     say(t("configs.saved", { name: row.name }));
     line.refresh();
   })) });
