@@ -208,6 +208,8 @@ async def test_a_phone_never_scrolls_sideways(visitor: Visitor) -> None:
         assert not await visitor.scrolls_sideways(), path
         assert await visitor.page.evaluate(_CUT_OFF) == [], path
         assert await visitor.page.evaluate(_OFF_SCREEN) == [], path
+    await visitor.open("/jobs")
+    assert (await visitor.page.get_by_label("State", exact=True).bounding_box() or {})["height"] < 50
     await visitor.open("/")
     await visitor.screenshot("phone")
     await visitor.open("/topics")

@@ -28,7 +28,7 @@ export function searchForm(query, only, signal, { onSubmit, onEdit }) {
   (only === null ? topic : text).input.dataset.search = "true";
   const boxes = PLACES.map((place) => check(t(`messages.in.${place}`), { checked: (query.in ?? PLACES.join()).split(",").includes(place), value: place }));
   const places = () => boxes.filter(({ input }) => input.checked).map(({ input }) => input.value);
-  const unknown = h("p.small.warn", { role: "status", hidden: FROM.includes(query.from ?? "newest") }, t("messages.from.unknown", { from: query.from }));
+  const unknown = h("p.small.warn", { role: "status", hidden: FROM.includes(query.from ?? "newest") }, t("messages.from.unknown", { from: query.from ?? "" }));
   const element = h("form.stack", {
     "aria-label": t("messages.what"),
     novalidate: true,

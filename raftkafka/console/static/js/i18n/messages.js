@@ -56,7 +56,7 @@ export const en = {
   "messages.searching": "searching…",
   "messages.found": { one: "{shown} message, {scanned} scanned, reached {reached}", other: "{shown} messages, {scanned} scanned, reached {reached}" },
   "messages.searched": { one: "searching: {shown} message, reached {reached}", other: "searching: {shown} messages, reached {reached}" },
-  "messages.without_leader": "Partitions without a leader cannot be read: {partitions}",
+  "messages.without_leader": "These partitions have no leader, and cannot be read: {partitions}",
   "messages.found.all": { one: "{shown} message, {scanned} scanned, reached the end", other: "{shown} messages, {scanned} scanned, reached the end" },
   "messages.follow": "Follow live",
   "messages.following": "waiting for new messages…",

@@ -45,7 +45,8 @@ export async function open({ root, query, signal, title }) {
 
   function onAnswer(answer) {
     asked.queue ||= answer.queue; // a new queue that sorts first must not replace the one on screen
-    put(missing, answer.queue === null && asked.queue ? problem(t("jobs.no_queue", { name: asked.queue })) : null);
+    if (answer.queue !== null) put(missing);
+    else put(missing, asked.queue ? problem(t("jobs.no_queue", { name: asked.queue })) : h("p.muted", {}, t("jobs.no_queues")));
     const names = [...new Set([...answer.queues, asked.queue].filter(Boolean))];
     queue.hidden = !names.length;
     if (offered === names.join(" ")) return;
