@@ -1,7 +1,7 @@
 """Recognizes the names that a reader would take for those of other users. Pure.
 
 The controller refuses them for new users, ACLs and quotas. Applying a command must not use this check, and neither
-must a removal: earlier releases have stored such names.
+must a removal: earlier releases have stored such names. A stored user can also still be restricted.
 """
 
 from __future__ import annotations
@@ -40,7 +40,8 @@ def why_misleading_principal(principal: str) -> str | None:
 
 def why_misleading_entity(image: Image, entity: QuotaEntity) -> str | None:
     """As `why_misleading`, for the user of an entity that gets its first quota."""
-    return why_misleading(entity.user) if entity.user and entity not in image.client_quotas else None
+    is_new = entity.user and entity not in image.client_quotas and not has_password(image, entity.user)
+    return why_misleading(entity.user) if entity.user and is_new else None
 
 
 def _why_misleading(user: str) -> str | None:

@@ -14,11 +14,19 @@ from raftkafka.metadata.image import Image
 from raftkafka.metadata.links import cluster_of
 from raftkafka.metadata.origins import copies_of, founded_ms, inheritances, inherited_acls
 from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
-from raftkafka.metadata.user_names import why_misleading_principal
+from raftkafka.metadata.user_names import has_password, why_misleading_principal
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api import acls as api
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclPermission, AclResourceType, PatternType
+from raftkafka.model.rights import (
+    USER_PREFIX,
+    AclBinding,
+    AclFilter,
+    AclOperation,
+    AclPermission,
+    AclResourceType,
+    PatternType,
+)
 from raftkafka.model.slices import sliced
 
 CREATIONS_MAX: Final = 10_000
@@ -30,7 +38,7 @@ def decide_create_acls(image: Image, request: api.CreateAcls) -> Decision:
     created: dict[AclBinding, None] = {}
     for acl in sliced(request.creations):
         wrong = why_not_acl(acl) or why_idle(acl)
-        if wrong is None and acl not in image.acls:
+        if wrong is None and acl not in image.acls and not has_password(image, acl.principal.removeprefix(USER_PREFIX)):
             wrong = why_misleading_principal(acl.principal)
         if len(request.creations) > CREATIONS_MAX:
             wrong = f"One request may create at most {CREATIONS_MAX} ACLs."

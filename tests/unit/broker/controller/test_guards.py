@@ -231,6 +231,14 @@ async def test_unusual_names_are_accepted(office):
             assert not await codes(office, request), (name, request)
 
 
+async def test_a_stored_look_alike_can_be_restricted(office):
+    name = "rita "
+    await office.controller.submit(lambda _: Decision(commands=(password(name),), respond=bool))
+    for request in [CreateAcls(creations=(deny(name).acl,)), limiting("user", name, "producer_byte_rate", 5.0)]:
+        assert not await codes(office, request)
+    assert stored(office) == [1, 1, 1]
+
+
 async def test_a_stored_look_alike_can_be_removed(office):
     name = "rita "
     quota = commands.AlterClientQuotas(user=name, client_id=None, quotas={"producer_byte_rate": 5.0})
