@@ -140,14 +140,18 @@ async def test_the_messages_of_a_topic_that_is_created_again_leave_its_page(visi
     await visitor.row("Messages", "0-0").wait_for(state="detached")
 
 
-async def test_the_dialogs_say_what_workers_and_redrives_lose(visitor):
+async def test_the_dialogs_say_what_workers_redrives_and_registries_lose(visitor):
+    visitor.expected_statuses = {404, 503}
     for topic, action, text in (
         ("dlq.losing", "Purge", "can no longer be sent back"),
         ("__retry.losing.mails", "Delete", "will never be done"),
         ("__retry.losing.__sent-alone", "Delete", "the next redrive sends them again"),
         ("tasks-marks.losing", "Delete", "those jobs can run again"),
+        ("_schemas", "Delete", "cannot be decoded"),
     ):
         await visitor.cluster.create_topic(topic, **(TAKES_LETTERS if topic.startswith("dlq.") else {}))
         await visitor.open(f"/topics/{topic}")
         await visitor.button(action).click()
         await visitor.page.locator("dialog .warn", has_text=text).wait_for()
+        async with Admin(visitor.cluster.bootstrap) as admin:
+            await admin.delete_topics([topic])

@@ -14,8 +14,8 @@ const DOUBTED_BELOW_MS = 60_000;
 const DOUBTED_BELOW_BYTES = 100_000;
 const SCHEMAS_TOPIC = "_schemas";
 const TAKES_LETTERS = "errors.deadletterqueue.group.enable";
-/** The topics in which workers and redrives keep their state. The first match counts. */
-const STATES = [["sent_alone", /^__retry\..+\.__sent-alone$/], ["retries", /^__retry\./], ["marks", /^tasks-marks\./]];
+/** The topics in which workers, redrives and registries keep their state. The first match counts. */
+const STATES = [["sent_alone", /^__retry\..+\.__sent-alone$/], ["retries", /^__retry\./], ["marks", /^tasks-marks\./], ["schemas", /^_schemas$/]];
 
 /** Null for a user who may not see the configs. A limit that is off is null too. */
 function retentionOf(configs) {
@@ -99,7 +99,7 @@ function refusalOf({ name, internal, is_schedule, restoring, read_only, configs,
   return leaderless ? t("purge.leaderless", { leaderless, all: partitions.length }) : null;
 }
 
-/** For the dialogs that purge and delete: what the topic's records mean to the groups and workers. Null for an ordinary topic. */
+/** For the dialogs that purge and delete: what the topic's records mean to those who keep their state in it. Null for an ordinary topic. */
 export function lostState(name, configs) {
   const takesLetters = configs.some((each) => each.name === TAKES_LETTERS && each.value === "true");
   const kind = takesLetters ? "letters" : STATES.find(([, pattern]) => pattern.test(name))?.[0];

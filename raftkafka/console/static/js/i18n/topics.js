@@ -84,6 +84,7 @@ export const en = {
   "lost.retries": "This is the retry topic of a share group. The jobs and records that wait in it will never be done.",
   "lost.marks": "This topic says which jobs are cancelled, and which dead letters are settled. Without it, those jobs can run again.",
   "lost.sent_alone": "This topic says which dead letters were sent back alone. Without it, the next redrive sends them again.",
+  "lost.schemas": "A schema registry keeps all its schemas in this topic. Without them, records that were written with a schema cannot be decoded.",
   "topic.protected": "The cluster keeps its own state in this topic, so it cannot be deleted or get more partitions.",
 };
 
@@ -171,5 +172,6 @@ export const ko = {
   "lost.retries": "공유 그룹의 재시도 토픽입니다. 여기에서 대기 중인 작업과 레코드는 처리되지 않습니다.",
   "lost.marks": "취소된 작업과 처리가 끝난 데드 레터를 기록하는 토픽입니다. 이 기록이 없으면 해당 작업이 다시 실행될 수 있습니다.",
   "lost.sent_alone": "따로 다시 보낸 데드 레터를 기록하는 토픽입니다. 이 기록이 없으면 다음에 전체를 다시 보낼 때 중복 전송됩니다.",
+  "lost.schemas": "스키마 레지스트리의 모든 스키마가 저장되는 토픽입니다. 스키마가 없으면 그 스키마로 쓴 레코드를 디코딩할 수 없습니다.",
   "topic.protected": "이 토픽에는 클러스터의 상태가 저장되어 있어 삭제하거나 파티션을 추가할 수 없습니다.",
 };
