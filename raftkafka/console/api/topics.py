@@ -26,7 +26,6 @@ from raftkafka.model.schedules import HIDDEN_PREFIXES
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS
 
-
 Figures = Annotated[bool, Says("false leaves offsets and sizes null, and asks no other broker")]
 
 

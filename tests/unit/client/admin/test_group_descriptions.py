@@ -42,4 +42,6 @@ async def test_the_partitions_of_each_large_group_are_collected_in_an_iteration_
         await asyncio.sleep(0)
         counts.append(len(collected))
     assert max(after - before for before, after in pairwise(counts)) == 1
-    assert [[row.partition.partition for row in each.partitions] for each in reporting.result()] == [[*range(1_000)]] * 3
+    assert [[row.partition.partition for row in each.partitions] for each in reporting.result()] == [
+        [*range(1_000)]
+    ] * 3
