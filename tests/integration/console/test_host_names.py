@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
@@ -60,7 +61,7 @@ async def test_no_table_is_cut_off(visitor: Visitor, pattern: str) -> None:
         return await visitor.page.get_by_role("gridcell", name=voters).count() > 0
 
     for path in ("cluster", "brokers/1"):
-        await visitor.page.route(f"**/api/v1/{path}", rename)
+        await visitor.page.route(re.compile(f"/api/v1/{path}"), rename)
     for name, path in {"overview": "/", "brokers": "/brokers"}.items():
         await visitor.open(path)
         await assert_whole(hosts[0])

@@ -205,6 +205,8 @@ def _json_shape(schema):
         return Shape(dict, fields={name: _json_shape(each) for name, each in schema["properties"].items()})
     if "items" in schema:
         return Shape(tuple, element=_json_shape(schema["items"]))
+    if "enum" in schema:
+        return Shape(lambda: schema["enum"][0])
     kind = schema.get("type", "string")
     return Shape(_JSON_TYPES[kind if isinstance(kind, str) else kind[0]])
 

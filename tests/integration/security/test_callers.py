@@ -97,7 +97,8 @@ async def test_transactions_are_shown_and_ended_by_rights(secured: Cluster) -> N
     ):
         status, found = await browser.ask("GET", "/transactions", **as_user(user))
         assert (status, [each["id"] for each in found["transactions"]]) == (200, ids)
-        assert (await browser.ask("GET", "/transactions/hanging", **as_user(user))) == (200, {"hanging": []})
+        status, found = await browser.ask("GET", "/transactions/hanging", **as_user(user))
+        assert (status, found["hanging"], found["recent"]) == (200, [], [])
         _, refused = await browser.ask("POST", "/transactions/shop/abort", {}, **as_user(user))
         assert refused["error"]["code"] == code
     hidden = "/topics/salaries/partitions/0/transactions/0/abort"
