@@ -28,3 +28,13 @@ async def exported(visitor: Visitor, form: str, which: str) -> str:
         await visitor.dialog_button("Download").click()
     path = await (await download.value).path()
     return path.read_bytes().decode("utf-8")
+
+
+async def post(visitor, path, body):
+    """Make a change as the user of the open page; `path` is below /api/v1."""
+    send = """async ([path, body]) => {
+        const api = await import("/js/api.js");
+        await api.openSession();
+        await api.post(path, body);
+    }"""
+    await visitor.page.evaluate(send, [path, body])

@@ -99,9 +99,9 @@ async def test_a_topic_that_is_created_again_behind_the_dialog_stays(visitor, ac
 
 
 async def test_a_purge_says_what_becomes_of_waiting_records(visitor):
-    await visitor.cluster.create_topic("mails")
-    await write(visitor, "mails", 0, delay=3_600)
-    for topic, text in (("mails", "will still be delivered"), ("__schedule.mails", "will never be delivered")):
+    await visitor.cluster.create_topic("reminders")
+    await write(visitor, "reminders", 0, delay=3_600)
+    for topic, text in (("reminders", "will still be delivered"), ("__schedule.reminders", "will never be delivered")):
         await visitor.open(f"/topics/{topic}")
         await visitor.card("Delayed records").get_by_text("Waiting: 1").wait_for()
         await begin(visitor, topic, "Purge")

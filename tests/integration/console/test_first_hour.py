@@ -93,7 +93,7 @@ async def test_the_value_gets_the_room_and_dates_are_iso(newcomer):
     assert value["width"] > 0.5 * (await grid.bounding_box())["width"]
     assert await grid.locator(".cell").evaluate_all(_CUT_OFF) == []
     await row.click()
-    await newcomer.page.locator("dialog", has_text="2026-03-01 09:35:09.020-03:30").wait_for()
+    await newcomer.page.locator("dialog", has_text="2026-03-01T09:35:09.020-03:30").wait_for()
 
 
 async def test_a_search_on_a_topics_page_survives_another_tab_and_a_reload(newcomer):

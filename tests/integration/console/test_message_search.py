@@ -6,7 +6,7 @@ import re
 from typing import Any
 
 from raftkafka.client import Producer
-from tests.integration.console.message_grid import offsets
+from tests.integration.console.message_grid import offsets, post
 from tests.support.console.browser import Visitor
 from tests.support.schedules import DAY_S, SCHEDULE, TARGET, schedule, until_waiting
 
@@ -134,7 +134,7 @@ async def test_a_schedule_marks_a_cancelled_record_and_hides_the_brokers_notes(v
     await until_waiting(visitor.cluster, 2)
     await visitor.open("/topics")
     cancel = f"/topics/{SCHEDULE}/partitions/0/scheduled/1/cancel"
-    await visitor.page.evaluate("async (path) => (await import('/js/api.js')).post(path)", cancel)
+    await post(visitor, cancel, {})
     await visitor.open(f"/messages?topic={SCHEDULE}&from=earliest")
     await visitor.page.get_by_text("2 messages, 3 scanned").wait_for()
     assert await visitor.page.locator(".messages .grid .pill").all_inner_texts() == ["waiting", "cancelled"]

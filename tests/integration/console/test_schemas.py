@@ -16,7 +16,7 @@ import pytest_asyncio
 
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from raftkafka.schemas.client import RegistryClient
-from tests.integration.console.message_grid import exported, offsets, read
+from tests.integration.console.message_grid import exported, offsets, post, read
 from tests.integration.console.screens import PHONE, SCREENSHOTS
 from tests.support import registries
 from tests.support.clusters import Cluster
@@ -230,9 +230,7 @@ async def test_exported_lines_can_be_produced_again(reader, node):
     await reader.open("/messages?topic=avro")
     for line in (await exported(reader, "jsonl", "shown")).splitlines():
         body = {name: value for name, value in json.loads(line).items() if name not in ("offset", "timestamp_ms")}
-        await reader.page.evaluate(
-            "async (body) => (await import('/js/api.js')).post('/topics/restored/messages', body)", body
-        )
+        await post(reader, "/topics/restored/messages", body)
     async with Consumer(reader.cluster.bootstrap, auto_offset_reset="earliest") as consumer:
         consumer.assign([TopicPartition("restored", 0)])
         records = aiter(consumer)

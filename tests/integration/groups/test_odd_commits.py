@@ -71,7 +71,7 @@ async def test_a_negative_offset_has_no_lag_and_our_tools_and_consumer_take_it_f
     assert [line.split()[2:6] for line in table.splitlines() if line.startswith("g ")] == rows
     with urlopen(f"{source.http_url(1)}/api/v1/groups/g") as response:
         group = json.load(response)
-    assert (group["total_lag"], [each["lag"] for each in group["offsets"]]) == (1, [None, None, 1])
+    assert (group["total_lag"], [each["lag"] for each in group["offsets"]]) == (None, [None, None, 1])
     with urlopen(f"{source.http_url(1)}/metrics") as response:
         series = [line for line in response.read().decode().splitlines() if 'group="g"' in line]
     assert series == [

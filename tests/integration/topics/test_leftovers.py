@@ -31,7 +31,7 @@ PACKAGES = (
     "coordinators.rules.shares",
     "coordinators.rules.transactions",
 )
-BOUNDED = ("Timers", "TopicCatalog", "FetchSession", "FormerNames")
+BOUNDED = ("Timers", "TopicCatalog", "FetchSession", "FormerNames", "Deletion")
 """These keep a name for one session timeout, or in a cache of fixed size."""
 MONTH_S = 30 * 86_400
 PROPERTIES = {"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"}
