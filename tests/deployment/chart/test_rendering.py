@@ -186,6 +186,7 @@ def test_mistakes_are_refused(values, message):
 
 @pytest.mark.skipif(not shutil.which("promtool"), reason="promtool is not installed")
 @pytest.mark.parametrize("cluster", ["main", pytest.param("other", marks=pytest.mark.nightly)])
+@pytest.mark.timeout(600)  # promtool needs 35 s of processor time, while other parts compile beside it
 def test_the_rules_pass_their_own_tests_and_ignore_other_clusters(cluster, tmp_path):
     """The series of those tests belong to the cluster `main`."""
     manifests = rendered({"metrics": {**MONITORED, "cluster": cluster}})
