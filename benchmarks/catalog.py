@@ -43,11 +43,10 @@ def usage() -> str:
     scenarios = ", ".join(each for each in SCENARIOS if each not in BENCHMARKS)
     return "\n".join(
         [
-            "usage: python -m benchmarks [NAME] [OPTION ...]",
+            "usage: python -m benchmarks [NAME] [OPTION ...]   (NAME --help lists them)",
             *(f"  {name:13}{each.measures}" for name, each in BENCHMARKS.items()),
             "",
             *textwrap.wrap(f"Without a name, the scenarios run. A name can also be one scenario: {scenarios}.", 80),
-            "`python -m benchmarks NAME --help` lists the options.",
         ]
     )
 
