@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Iterable, Sequence
 from http import HTTPStatus
 from typing import Any, Final
@@ -92,6 +93,8 @@ def _operation(route: Route, components: dict[str, Any]) -> dict[str, Any]:
             },
         },
     }
+    if description := inspect.getdoc(route.handler):
+        operation["description"] = description
     if route.body is not None:
         content = {"application/json": {"schema": schema(route.body, components)}}
         operation["requestBody"] = {"required": True, "content": content}

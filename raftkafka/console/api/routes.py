@@ -109,6 +109,7 @@ class Routes(list[Route]):
         """Decorate a handler. Its signature, `(call: Call[Query, Body]) -> Answer`, gives the types of the route.
 
         `answer` is for a handler that builds the response itself. A route without an answer has the status 204.
+        The handler's docstring is for users: it goes into the OpenAPI document and docs/reference/http-routes.md.
         """
 
         def added(handler: Handler) -> Handler:

@@ -203,7 +203,7 @@ async def grow_topic(call: Call[NoQuery, Grow]) -> None:
 
 @ROUTES.add("POST", "/topics/{topic}/purge", "Delete all records of a topic; its configs and offsets stay")
 async def purge_topic(call: Call[NoQuery, ConfirmTopic]) -> None:
-    """The leaders judge this as any DeleteRecords: the caller's ACLs, and whether the topic may lose records."""
+    """Needs DELETE on the topic, as DeleteRecords does."""
     topic = await _confirmed_topic(call)
     admin = await call.context.admin()
     targets = {TopicPartition(topic.name, each.partition): TO_HIGH_WATERMARK for each in topic.partitions}
