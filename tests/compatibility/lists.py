@@ -101,7 +101,7 @@ def complaint(frozen: FrozenList, present: Facts) -> str:
                 *_shown(broken),
                 f"Effect: {frozen.effect}.",
                 "Fix: keep the old form next to the new one. If no user can be affected (a wider type, a corrected wrong value, a name that",
-                f"the latest release's docs do not show), edit the line in {place} by hand and give the reason in the commit message.",
+                f"the latest release has not promised), edit the line in {place} by hand and give the reason in the commit message.",
             )
         )
     if found.added:

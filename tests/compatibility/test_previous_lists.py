@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.compatibility import facts
+from tests.compatibility import facts, shown
 from tests.compatibility.lists import LISTS
 from tests.support.paths import ROOT
 from tests.support.release import PREVIOUS_RELEASE, check_out
@@ -35,7 +35,9 @@ def test_no_line_has_changed_or_gone_without_a_reason(tmp_path):
     broken = set()
     for each in LISTS:
         listed = facts.read(tree / each.path.relative_to(ROOT))
-        promised = {name: listed[name] for name in each.promised(listed, tree)}
+        # Only the lists of 0.6.0 have names that no docs showed. A later name stays promised if its page gets shorter.
+        names = listed if (tree / shown.API_PAGE).exists() else each.promised(listed, tree)
+        promised = {name: listed[name] for name in names}
         assert promised, f"the previous release has no list {each.name}"
         broken |= facts.difference(promised, facts.read(each.path)).broken
     assert broken == set(EDITED)

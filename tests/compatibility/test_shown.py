@@ -43,6 +43,40 @@ NOT_SHOWN = {
     "Report(size)": "required by name: int",
     "Report.lanes": "field: int",
 }
+API_PAGE = """
+### Tape
+
+```text
+from raftkafka.tapes import Tape
+
+Tape(*, width: int)
+.lanes: int
+```
+
+`hurry` and `clock` are mere words here.
+
+#### Tape.wind
+
+```text
+async def wind(
+    turns: int,
+) -> Lane
+```
+"""
+LISTED = {
+    "Tape": "class",
+    "Tape(width)": "required by name: int",
+    "Tape.lanes": "field: int",
+    "Tape.width": "field: int",
+    "Tape.wind": "async method -> Lane",
+    "Tape.wind(turns)": "required argument 1: int",
+}
+NOT_LISTED = {
+    "Lane": "class",
+    "Tape(clock)": "by name: Clock, default None",
+    "Tape.hurry": "method",
+    "Tape.wind(width)": "by name: int, default 1",
+}
 
 
 @pytest.fixture
@@ -57,6 +91,14 @@ def checkout(tmp_path):
 
 def test_a_signature_counts_if_a_program_that_follows_the_docs_depends_on_it(checkout):
     assert shown.signatures(SHOWN | NOT_SHOWN, checkout) == set(SHOWN)
+
+
+def test_the_generated_page_shows_a_name_only_for_the_class_that_it_stands_under(checkout):
+    (checkout / "docs/reference").mkdir()
+    (checkout / shown.API_PAGE).write_text(API_PAGE)
+    assert shown.signatures(SHOWN | NOT_SHOWN | LISTED | NOT_LISTED, checkout) == set(SHOWN | LISTED)
+    statements = dict.fromkeys(("from raftkafka.tapes import Tape", "from raftkafka.tapes import Lane"), "works")
+    assert shown.imports(statements, checkout) == {"from raftkafka.tapes import Tape"}
 
 
 @pytest.mark.parametrize(
