@@ -6,7 +6,7 @@ comment says `# exits with 1`; `# repeat until it succeeds` retries it. `systemc
 and `journalctl` shows their logs. Page comments such as `<!-- test: kill 3 -->` break and repair the cluster. The steps
 between `<!-- test: for 1 2 3 -->` and `<!-- test: end -->` run once per node, with that node's names. Those between
 `<!-- test: if secured -->` and `<!-- test: end -->` run only on a cluster with logins, and with `if NAME` only if the
-test gives that placeholder.
+test gives that placeholder. `unless` is the opposite of `if`.
 """
 
 from __future__ import annotations
@@ -151,9 +151,10 @@ class Runner:
                     self._node_id = int(node)
                     await self._run(list(inner))
                 self._node_id = before
-            elif isinstance(step, Step) and step.words[0] == "if":
+            elif isinstance(step, Step) and step.words[0] in {"if", "unless"}:
                 end = found.index(Step(("end",)))
-                found = found[:end] + found[end + 1 :] if self._holds(step.words[1]) else found[end + 1 :]
+                runs = self._holds(step.words[1]) == (step.words[0] == "if")
+                found = found[:end] + found[end + 1 :] if runs else found[end + 1 :]
             elif isinstance(step, Step):
                 await self._prepare(step)
             elif step.repeats:

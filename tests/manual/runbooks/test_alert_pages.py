@@ -41,7 +41,8 @@ BACKUP = "backup-is-old"
 """`test_backup_page.py` runs this page on a cluster that has a backup."""
 AT_RISK = "at-risk"
 """This page mends the topic with a single replica, which other pages need."""
-HEADINGS = ("## How to look", "## What to do", "## How to know it is over")
+FORM = re.compile(r"# [^\n]+ \(RaftKafka[\w, ]+\)\n\n\w.+?```console\n.+?\n## What to do\n.+\n## Verify\n", re.DOTALL)
+"""The symptom and its alerts, their meaning, commands that find the cause, the remedy and its check."""
 
 
 def page(name: str) -> str:
@@ -52,8 +53,7 @@ def page(name: str) -> str:
 @pytest.mark.long
 def test_every_alert_has_a_page_of_one_form(name: str) -> None:
     text = page(name)
-    positions = [text.index(part) for part in ("# RaftKafka", "**It means:**", *HEADINGS)]
-    assert positions == sorted(positions)
+    assert FORM.match(text)
     commands = [step for step in steps(text) if isinstance(step, Command)]
     assert len(commands) >= 3
     assert f"]({name}.md)" in page("README")

@@ -19,6 +19,30 @@ from tests.support.nodes.fixtures import ClusterFactory
 
 pytestmark = pytest.mark.timeout(600)
 
+TURN_ON = """<!-- test: for 1 2 3 -->
+```console
+$ echo "object.store.url=$STORE" >> $PROPERTIES
+$ echo "backup.enable=true" >> $PROPERTIES
+$ rk cluster may-stop $NODE --wait 600
+$ systemctl restart raftkafka@$NODE
+```
+<!-- test: end -->
+```console
+$ cp $PROPERTIES $SAVED
+```
+<!-- test: first-point -->
+```console
+$ rk backup status
+backup: on, to ...
+the last complete point is ... old
+$ rk backup list
+TIME  AGE  STATE
+... complete
+$ rk backup verify
+checked ...: no damage
+```"""
+"""The runbook assumes a backup. A running cluster gets one by a rolling restart."""
+
 
 async def write(cluster: Cluster, word: bytes) -> None:
     async with Producer(cluster.bootstrap, **cluster.client_options) as producer:
@@ -86,6 +110,7 @@ async def test_a_topic_and_a_lost_cluster_come_back(new_site: ClusterFactory, tm
     steps = {"first-point": first_point, "wrong-records": wrong_records, "lost": lost, "damage": damage}
     steps["created-again"] = created_again
     runner = Runner(cluster, tmp_path / "page", lambda node_id: {**names(cluster, node_id), **own}, steps=steps)
+    await runner.run(TURN_ON)
     for name in ("backup-and-restore", "backup-is-old"):
         await runner.run((RUNBOOKS / f"{name}.md").read_text(encoding="utf-8"))
     await has_the_good_state(cluster)

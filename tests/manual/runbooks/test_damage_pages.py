@@ -96,7 +96,7 @@ async def test_a_repair_takes_the_damaged_batch_from_the_copy_that_another_broke
         cluster, tmp_path / "again", "$ rk why partition orders-0 | grep -e --from   # repeat until it succeeds"
     )
     kept = cluster.partition_dir(first, "orders").with_name("orders-0.0-stray")
-    await run(cluster, tmp_path, "repair-from-a-copy", node_id=last, more={"COPY": str(kept)})
+    await run(cluster, tmp_path, "damaged-replica", node_id=last, more={"COPY": str(kept)})
     await cluster.wait_isr_full("orders")
     assert await read(cluster, "orders") == before
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import shutil
 import sys
 from collections.abc import Mapping
@@ -35,8 +36,7 @@ pytestmark = pytest.mark.timeout(600)
 @pytest.mark.long
 def test_pages_have_one_form_and_a_test(name: str) -> None:
     text = (RUNBOOKS / f"{name}.md").read_text(encoding="utf-8")
-    positions = [text.index(part) for part in ("# ", "**What it is for:**", "**Never**", "## How to know it is over")]
-    assert positions == sorted(positions)
+    assert re.match(r"# [^\n]+\n\n\w.+?\*\*Never\*\*.+\n## Verify\n", text, re.DOTALL), "a purpose, a warning, a check"
     assert sum(isinstance(step, Command) for step in steps(text)) >= 3
     assert f"]({name}.md)" in (RUNBOOKS / "README.md").read_text(encoding="utf-8")
     assert any(f'"{name}"' in each.read_text(encoding="utf-8") for each in Path(__file__).parent.glob("test_*.py"))
