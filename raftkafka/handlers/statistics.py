@@ -85,6 +85,7 @@ class StatisticsReader:
         self._files = files
         self._problems = node_problems()
         self._leader_changes = 0
+        self._counted_term: Term | None = None
         self._cluster: tuple[Image, ClusterStatistics] | None = None
         consensus.on_leader_change(self._leader_changed)
 
@@ -116,7 +117,9 @@ class StatisticsReader:
         )
 
     def _leader_changed(self, leader: NodeId | None, term: Term) -> None:
-        if leader is not None:
+        # A node that loses the leader and finds it again in the same term has seen no election.
+        if leader is not None and term != self._counted_term:
+            self._counted_term = term
             self._leader_changes += 1
 
     def _raft(self) -> RaftStatistics:

@@ -302,13 +302,13 @@ groups:
           runbook_url: ops/runbooks/hanging-transaction.md
 
       - alert: RaftKafkaElectionStorm
-        expr: max by (cluster) (increase(raftkafka_raft_leader_changes_total[10m])) > 3
+        expr: raftkafka:raft_elections:count10m > 3
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: "the controller of cluster {{ $labels.cluster }} keeps changing"
-          description: "{{ $value | printf \"%.0f\" }} Raft leaders were elected within ten minutes. Each election delays metadata changes by up to a second."
+          description: "A node that kept running saw {{ $value }} new Raft leaders within ten minutes. Each election delays metadata changes by up to a second."
           runbook_url: ops/runbooks/election-storm.md
 
       - alert: RaftKafkaEventLoopStalls

@@ -3,6 +3,17 @@
 groups:
   - name: raftkafka-recording
     rules:
+      # The most new leaders that one node has seen since its start. A rolling restart resets each node's count, so planned
+      # elections do not add up. `increase` would count the first leader after each start, and extrapolate 3 to 3.1.
+      - record: raftkafka:raft_elections:count10m
+        expr: |
+          max by (cluster) (
+            clamp_min(
+              raftkafka_raft_leader_changes_total - clamp_min(min_over_time(raftkafka_raft_leader_changes_total[10m]), 1),
+              0
+            )
+          )
+
       # A coordinator exports the lag if it has a replica of the partition. Otherwise, subtract the committed offset from
       # the largest high watermark that any node reports. See docs/design/tooling.md.
       - record: raftkafka:group_lag:records

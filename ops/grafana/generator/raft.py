@@ -33,10 +33,10 @@ _LEADER: Final = Row(
         ),
         stat(
             "Leader changes in ten minutes",
-            'max(increase(raftkafka_raft_leader_changes_total{cluster="$cluster"}[10m]))',
+            'raftkafka:raft_elections:count10m{cluster="$cluster"}',
             "Each election delays metadata changes. Above three, look for a stalling node or packet loss.",
             "election-storm",
-            steps=bad_from(3),
+            steps=bad_from(4),
         ),
         stat(
             "Voters",
