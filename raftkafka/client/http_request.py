@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Final
 from urllib.parse import SplitResult, quote, urljoin, urlsplit
 
 from raftkafka import __version__
+from raftkafka.client.connection.client_contexts import new_client_context
 from raftkafka.client.http_proxies import proxy_url_of
 from raftkafka.model.escaping import printable
 
@@ -99,9 +100,11 @@ class HttpResponse:
 
 def trusting(ca_file: str | PathLike[str] | None = None) -> ssl.SSLContext:
     """A client's context that trusts the authorities in the file, or else those of the system. Raises OSError."""
-    context = ssl.create_default_context(cafile=ca_file)
-    # Many private authorities omit extensions that RFC 5280 demands. Java and curl accept their certificates too.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context = new_client_context()
+    if ca_file:
+        context.load_verify_locations(ca_file)
+    else:
+        context.load_default_certs()
     return context
 
 
@@ -190,7 +193,7 @@ def _prepare(request: HttpRequest, limits: HttpLimits) -> tuple[httpx2.AsyncHTTP
         raise NoResponseError("the proxy's URL is not valid", is_final=True) from None
 
     # Plain HTTP uses no context, but the library would load authorities for its own.
-    tls = (request.tls or trusting()) if url.scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    tls = (request.tls or trusting()) if url.scheme == "https" else new_client_context()
 
     # The library would drop a segment "." from the path, and so address another subject of a registry.
     target = (url.path or "/") + (url.query and f"?{url.query}")

@@ -22,6 +22,7 @@ from cryptography.hazmat.primitives.serialization import (
     load_pem_private_key,
 )
 
+from raftkafka.client.connection.client_contexts import accept_any_anchor, new_client_context
 from raftkafka.client.connection.stores import anchors_of, keys_of, source_of
 from raftkafka.model.errors import ConfigurationError, CorruptionError
 from raftkafka.security.store_entries import certificate_of
@@ -44,7 +45,7 @@ def client_context(settings: TlsSettings) -> ssl.SSLContext:
 
 def client_context_of(settings: TlsSettings, keys: Sequence[Store], anchors: Sequence[bytes]) -> ssl.SSLContext:
     """Like `client_context`, for stores that have been read."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context = new_client_context()
     restrict(context, settings)
     if settings.protocol == TLS_1_2 and not cipher_suites.select(settings.ciphers).tls_1_3:
         # In Java, ssl.protocol selects a client's default suites, and thereby its newest version.
@@ -107,8 +108,8 @@ def in_use(keys: Sequence[Store]) -> list[Store]:
 
 
 def trust(context: ssl.SSLContext, settings: TlsSettings, anchors: Sequence[bytes]) -> None:
-    """As in Java, every certificate is an anchor, even if it is not a root."""
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    """Load a truststore into the context of a client or a listener."""
+    accept_any_anchor(context)
     for number, each in enumerate(anchors, 1):
         try:
             _load_anchor(context, each)
