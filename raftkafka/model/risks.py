@@ -154,7 +154,9 @@ _KINDS: Final = {
 REPLICATE_COMMAND: Final = "rk cluster replicate"
 
 _REMEDIES: Final = {
-    Action.START_NODES: "Start {all}. If a node is permanently gone, follow the runbook replace-a-dead-node.",
+    # The cluster cannot tell a stopped node from one that its service manager is starting.
+    Action.START_NODES: "Start {all}, unless a restart is under way. "
+    "If a node is permanently gone, follow the runbook replace-a-dead-node.",
     Action.CHECK_NETWORK: "Check the logs of the nodes and the network between them.",
     Action.CATCH_UP: "Wait for {all} to catch up. `rk why partition TOPIC-N` explains a replica that does not.",
     Action.ELECT: "Ask `rk why partition TOPIC-N` for the cause, and follow the runbook partitions-without-leader.",
@@ -185,7 +187,10 @@ _REMEDIES: Final = {
 
 _OWN_REMEDIES: Final = {
     # Replacing a node needs a controller.
-    (RiskKind.NO_CONTROLLER, Action.START_NODES): "Start {all}, and follow the runbook no-quorum.",
+    (
+        RiskKind.NO_CONTROLLER,
+        Action.START_NODES,
+    ): "Start {all}, unless a restart is under way. Follow the runbook no-quorum.",
     (RiskKind.NO_CONTROLLER, Action.CHECK_NETWORK): (
         "Check the logs of the nodes and the network between them. See the runbook no-quorum."
     ),

@@ -47,6 +47,9 @@ _log = logging.getLogger("raftkafka.node")
 CONTROLLED_SHUTDOWN_S: Final = 5.0
 NOTICE_INTERVAL_S: Final = 1.0
 REJOIN_NOTICE_INTERVAL_S: Final = 10.0
+STARTING: Final = "starting: joining the cluster"
+STARTING_S: Final = 5.0
+"""Every start lacks the other voters and a registration at first. Only a longer wait is worth an operator's attention."""
 
 
 class Node:
@@ -74,6 +77,8 @@ class Node:
         self._parts: Parts | None = None
         self._problems: Problems | None = None
         self._background = background.Tasks()
+        self._is_new: Callable[[], bool] = lambda: True
+        """True until `STARTING_S` after Raft has started."""
         self._uses_logs = False
         """False until the feature level allows it. Until then, an earlier release can still open the log directories."""
 
@@ -126,14 +131,16 @@ class Node:
         """Whether this node serves clients, and the reason if it does not."""
         if self.parts.registration.removed:
             return False, self.parts.registration.last_error
-        waiting_for = self.parts.consensus.waiting_for
-        if waiting_for is not None:
-            return False, waiting_for
+        if (missing := self._missing()) is None:
+            return True, "ready"
+        return False, STARTING if self._is_new() and not self.parts.readiness.has_started else missing
+
+    def _missing(self) -> str | None:
+        if (waiting_for := self.parts.consensus.waiting_for) is not None:
+            return waiting_for
         if self.parts.registration.fenced:
-            return False, f"not registered yet: {self.parts.registration.last_error}"
-        if not self.parts.readiness.has_started:
-            return False, "its metadata is not current yet"
-        return True, "ready"
+            return f"not registered yet: {self.parts.registration.last_error}"
+        return None if self.parts.readiness.has_started else "its metadata is not current yet"
 
     def rejoined(self) -> tuple[bool, str]:
         """Whether this node serves and has taken its place, so that another may be restarted; and what is missing.
@@ -205,6 +212,9 @@ class Node:
             parts.log_dirs.abandon()
             self._forget(parts)
             raise
+        now = asyncio.get_running_loop().time
+        new_until = now() + STARTING_S
+        self._is_new = lambda: now() < new_until
         self._uses_logs = False
         self._background.start(TaskKind.START, self._use_logs_when_served)
         parts.registration.start(advertised(self.settings, [server.port for server in parts.servers]))

@@ -65,8 +65,10 @@ async def test_a_node_is_ready_before_there_is_a_quorum(
     cluster = new_cluster(3)
     cluster.start(1)
     ready = await ears.until_heard(lambda message: "READY" in message)
-    assert ready["STATUS"].startswith("waiting for a majority: connected to 0 of 2 other voters"), ready
+    assert ready["STATUS"] == "starting: joining the cluster"
     assert [message for message in ears.heard if "WATCHDOG" in message] == []
+    lacking = await ears.until_heard(lambda message: "majority" in message.get("STATUS", ""))
+    assert lacking["STATUS"].startswith("waiting for a majority: connected to 0 of 2 other voters (missing 2@")
     assert {"EXTEND_TIMEOUT_USEC": "30000000"} in ears.heard
     await ears.until_heard(lambda message: "WATCHDOG" in message)
     # The other nodes must not notify this socket.

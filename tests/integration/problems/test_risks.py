@@ -73,7 +73,7 @@ async def test_may_stop_tells_lasting_risks_from_passing_ones(cluster):
     await rk_output("cluster replicate lonely", cluster.bootstrap)
     cluster.kill(3)
     await all_report(cluster, "missing_vote", "at_min_isr", "node_down", killed=3)
-    assert "Start node 3." in await rk_output("cluster may-stop 1", cluster.bootstrap, 3)
+    assert "Start node 3, unless a restart is under way." in await rk_output("cluster may-stop 1", cluster.bootstrap, 3)
     await rk_output("cluster may-stop 3", cluster.bootstrap)
     cluster.start(3)
     await rk_output("cluster may-stop 1 --wait 60", cluster.bootstrap)
