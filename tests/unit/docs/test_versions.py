@@ -23,10 +23,10 @@ def table_of_releases():
     return found(rf"^\| ({VERSION}) \| `?([\w ]+)`? \| (\d+) \|$", "docs/operations/compatibility.md")
 
 
-def test_the_changelog_has_every_release_and_begins_with_this_one():
-    sections = found(rf"^## ({VERSION})", "CHANGELOG.md")
-    assert sections[0] == __version__
-    assert sections == list(reversed(RELEASES))
+def test_the_changelog_has_this_release_and_its_upgrade_steps():
+    """The table of releases leads to the changelogs of the earlier ones."""
+    assert found(rf"^## ({VERSION})", "CHANGELOG.md") == [__version__]
+    assert found(r"^### Upgrade steps$", "CHANGELOG.md")
 
 
 def test_the_table_of_releases_has_the_levels_that_the_scripts_report():
