@@ -5,7 +5,6 @@ const SATURATION = 4; // k1 of BM25
 const PAGE_SATURATION = 15; // A page mentions many things once, and repeats its subject.
 const LENGTH_EFFECT = 0.6; // b of BM25
 const HEADING_WEIGHT = 6;
-const KEYWORD_WEIGHT = 2;
 const TITLE_WEIGHT = 1.5;
 const PAIR_WEIGHT = 0.5;
 const NAME_WEIGHT = 2; // for a setting, a metric or an error code that is the whole query, and more in a heading
@@ -46,7 +45,7 @@ function termsOf(text) {
   return [...singles, ...pairs, ...unsplit];
 }
 
-// How often a section has each wanted term, in its text and, with weights, in its heading, keywords and page title.
+// How often a section has each wanted term, in its text and, with weights, in its heading and page title.
 function countsOf(section, wanted) {
   const counts = { text: new Map(), headings: new Map(), length: section.text.length };
   const add = (found, text, weight) => {
@@ -56,7 +55,6 @@ function countsOf(section, wanted) {
   };
   add(counts.text, section.text, 1);
   add(counts.headings, section.heading, HEADING_WEIGHT);
-  add(counts.headings, section.keywords, KEYWORD_WEIGHT);
   add(counts.headings, section.title, TITLE_WEIGHT);
   return counts;
 }

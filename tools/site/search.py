@@ -2,7 +2,6 @@
 
 Sphinx's own search finds only whole pages that have every word of the query, so a question in a user's words finds
 nothing or the longest page. It also splits `log.flush.policy` into three common words.
-A comment `<!-- search: WORDS -->` in a section adds the words with which users ask for it.
 """
 
 from __future__ import annotations
@@ -20,8 +19,8 @@ _PAGES_OF_NAMES: Final = ("docs/reference/configuration", "docs/reference/metric
 """Each row of their tables counts as a section, so that a setting or a metric leads to its row."""
 _WEIGHTS: Final = {
     r"ARCHITECTURE|CHANGELOG|CONTRIBUTING|benchmarks/|tests/|docs/(design/|internals/|reference/protocol)": 0.1,
-    r"docs/operations/(compatibility|speed)": 0.65,  # they mention most subjects, but explain few
-    r"docs/guides/(capture|frameworks|kafka-settings|tasks|testcontainers)": 0.8,  # for fewer readers
+    r"docs/README|docs/operations/speed": 0.65,  # they mention most subjects, but explain few
+    r"docs/guides/(capture|frameworks|kafka-settings)": 0.8,  # for fewer readers
     r"docs/guides/concepts": 1.2,  # most questions are answered here, or on the pages of the next two lines
     r"docs/guides/(consumers|producers)": 1.1,
     r"docs/operations/(balancing|durability|health|links|platforms|security|sizing|tls)": 1.1,
@@ -38,7 +37,6 @@ class Section(TypedDict):
     weight: float
     anchor: str
     heading: str
-    keywords: str
     text: str
 
 
@@ -60,14 +58,8 @@ def _sections(app: Sphinx, page: nodes.document, name: str) -> Iterator[Section]
             weight=weight,
             anchor=part["ids"][0],
             heading=heading,
-            keywords=_keywords(part),
             text=" ".join(text.split()),
         )
-
-
-def _keywords(part: nodes.Element) -> str:
-    comments = " ".join(each.astext() for each in part.children if isinstance(each, nodes.raw))
-    return " ".join(re.findall(r"<!-- search: (.*?) -->", comments, re.DOTALL))
 
 
 def _name_rows(page: nodes.document) -> list[nodes.row]:

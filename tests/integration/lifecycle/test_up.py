@@ -19,7 +19,7 @@ import pytest
 from tests.support.command_lines.up import PORT, SERVERS, Up
 from tests.support.page_blocks import blocks
 from tests.support.paths import ROOT
-from tests.support.rk import rk, script
+from tests.support.rk import command, rk, script
 from tests.support.waiting import PATIENCE_S, wait_until
 
 
@@ -35,6 +35,24 @@ def test_the_quick_start_of_the_readme(tmp_path):
         assert "<title>" in page
         assert _get(urljoin("/", re.search(r'<script[^>]* src="([^"]+)"', page)[1]))
         assert '"orders"' in _get("/api/v1/topics")
+
+
+@pytest.mark.core
+def test_the_job_of_the_readme(tmp_path):
+    (script,) = [each.text for each in blocks(ROOT / "README.md") if "rk worker mail" in each.text]
+    module, enqueue = re.search(r"<<'END'\n(.*)\nEND\npython -c '([^']+)'", script, re.DOTALL).groups()
+    (tmp_path / "mail.py").write_text(module, encoding="utf-8")
+    environment = {**os.environ, "RK_BOOTSTRAP_SERVER": SERVERS, "PYTHONUNBUFFERED": "1"}
+    with Up(tmp_path):
+        subprocess.run([sys.executable, "-c", enqueue], cwd=tmp_path, env=environment, check=True)
+        with subprocess.Popen(
+            command("worker", "mail"), cwd=tmp_path, env=environment, stdout=subprocess.PIPE
+        ) as worker:
+            try:
+                assert worker.stdout.readline() == b"Welcome, Ada!\n"
+            finally:
+                worker.terminate()
+        assert worker.returncode == 0
 
 
 def _get(path: str, **headers: str) -> str:

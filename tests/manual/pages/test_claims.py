@@ -14,6 +14,7 @@ from tests.support.paths import ROOT
 
 _DEMO: Final = "integration/rk/test_cli.py::test_the_demonstration_loses_nothing"
 _QUICK_START: Final = "integration/lifecycle/test_up.py::test_the_quick_start_of_the_readme"
+_JOB: Final = "integration/lifecycle/test_up.py::test_the_job_of_the_readme"
 _GROWTH: Final = "integration/lifecycle/test_up.py::test_a_node_grows_into_a_cluster_with_its_topics"
 
 CLAIMS: Final = {
@@ -21,10 +22,13 @@ CLAIMS: Final = {
     "built-in Raft": ["unit/adapters/raft/test_consensus.py"],
     "verifies that no record is lost": [_DEMO],
     "write a record and read it back": [_QUICK_START],
+    "enqueue a job": [_JOB],
     "web console": [_QUICK_START],
     "rk up --nodes 3": [_GROWTH],
     "Your topics are kept": [_GROWTH, "compatibility/test_frozen_overdue.py", "compatibility/test_golden.py"],
-    "One command": ["unit/cli/commands/deploy/test_command.py::test_the_defaults_are_those_for_production"],
+    "installs a cluster with TLS, logins and ACLs": [
+        "unit/cli/commands/deploy/test_command.py::test_the_defaults_are_those_for_production"
+    ],
     "fixture `rk_cluster`": ["integration/testing/test_testing_plugin.py::test_the_example_of_the_readme_runs"],
     "inject errors and delays": ["unit/testing/test_faults.py"],
     "replace testcontainers": ["unit/testing/test_container.py"],

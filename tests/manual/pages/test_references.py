@@ -13,6 +13,7 @@ from raftkafka.cli.commands import root
 from tests.support.paths import ROOT
 
 _TREES: Final = ("benchmarks", "deploy", "docs", "ops", "raftkafka", "tests", "tools")
+README_LINKS_MAX: Final = 30
 
 
 def files(pattern: str) -> list[Path]:
@@ -67,11 +68,18 @@ def test_pages_that_messages_and_settings_files_name_exist():
     assert not missing, "\n".join(sorted(missing))
 
 
-def test_both_readmes_link_to_every_page():
-    pages = {str(page.relative_to(ROOT)) for page in ROOT.glob("docs/**/*.md") if page.parent.name != "design"}
-    assert "docs/guides/tutorial.md" in pages
-    for name in ("README.md", "README.ko.md"):
-        assert not pages - set(re.findall(r"\]\(([^)#]+)", prose(ROOT / name))), name
+def test_the_index_lists_every_page():
+    docs = ROOT / "docs"
+    pages = {str(page.relative_to(docs)) for page in docs.glob("*/**/*.md") if page.parent.name != "design"}
+    assert "guides/tutorial.md" in pages
+    assert not pages - set(re.findall(r"^- \[[^\]]+\]\(([^)#]+)\)", prose(docs / "README.md"), re.MULTILINE))
+
+
+def test_both_readmes_have_the_same_few_links():
+    english, korean = (re.findall(r"\]\(([^)]+)\)", prose(ROOT / name)) for name in ("README.md", "README.ko.md"))
+    assert "docs/README.md" in english
+    assert len(english) <= README_LINKS_MAX
+    assert set(english) - {"README.ko.md"} == set(korean) - {"README.md"}
 
 
 def test_every_cited_invariant_is_defined_once():

@@ -14,11 +14,11 @@ from tests.support.paths import ROOT
 
 GUIDE: Final = "docs/guides/first.md"
 MANUAL: Final = {
-    "README.md": "# Home\n\n## Documentation\n\n| topic | pages |\n|---|---|\n"
-    f"| Guides | [first]({GUIDE}), [keys](docs/reference/configuration.md) |\n"
-    "| Internals | [design](docs/design/README.md) |\n",
+    "README.md": "# Home\n",
+    "docs/README.md": "# Index\n\n## Guides\n\n- [first](guides/first.md): see [one](design/one.md)\n"
+    "- [keys](reference/configuration.md)\n\n## Internals\n\n- [design](design/README.md)\n",
     GUIDE: "# First steps\n\n[the reasons](../design/), [the folder](../reference), [zoo](../design/one.md#with---zoo)\n\n"
-    "Choose compaction.\n\n```console\n$ rk topic list \\\n  --json\n[]\n$ rk group list\n```\n\n## Next\n\n<!-- search: roadmap, best practices -->\n",
+    "Choose compaction.\n\n```console\n$ rk topic list \\\n  --json\n[]\n$ rk group list\n```\n\n## Next\n\nThe roadmap has best practices.\n",
     "docs/design/README.md": "# Design\n\n[one](one.md), [guide](../guides/first.md)\n",
     "docs/design/one.md": "# One\n\n## With `--zoo`\n\nTombstones stay in Apache Kafka.\n\n## Compaction\n",
     "docs/reference/configuration.md": "# Keys\n\n| key | default |\n|---|---|\n| `log.flush.policy` | group |\n",
