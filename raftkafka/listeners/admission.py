@@ -3,6 +3,8 @@
 Invariant: a client is admitted only within the total limit, the limit of its address, and the node's descriptors. No limit
 counts or refuses a connection that has proved the cluster secret. So above the limits, the listener of the nodes keeps a
 few *candidates*, which may do nothing but prove it.
+
+A new candidate displaces the oldest of the address with the most, so a flood cannot occupy all slots.
 """
 
 from __future__ import annotations

@@ -10,6 +10,9 @@ other change the partition epoch only.
 With `min.insync.replicas=1`, a crash of all nodes would leave only the last one to restart eligible, although nothing was
 committed meanwhile. From feature level 14 on, such an ELR is therefore *held* until a working leader confirms its ISR.
 From level 15 on, so is a replica that steps back from a full or hung disk, since the other disks may be no better.
+
+Unclean elections prefer the last known leader, then the first active replica. Replicas that are still being added
+come last.
 """
 
 from __future__ import annotations

@@ -3,6 +3,15 @@
 Pure. It is part of the image, so it is durable and identical on all nodes. Its times come from the
 controller's clock. It is held in memory and in every snapshot, so it is bounded per partition, more tightly in large
 clusters.
+
+A leader reports only that its ISR has changed. `apply` names the reason if the image shows one: a reassignment, a
+drain, or a broker that came back. Each Raft entry carries the controller's time (`NoteTime`), so `apply` needs no
+clock, and the image's time never decreases. ISR changes under the current leader take at most half of the slots, so a
+flapping follower cannot displace leader changes.
+
+An event takes about 100 bytes, and partitions share identical events. With 10,000 partitions of three replicas, full
+histories grow a snapshot from 170 kB to 940 kB, and fencing a broker takes about a third more CPU time. Older events
+remain only in the nodes' log output.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Links and mirrored topics, as the image has them (docs/design/links.md). Pure."""
+"""Links and mirrored topics, as the image has them (docs/design/links.md). Pure.
+
+A link keeps the names of the promoted topics that were deleted, because the mirror state of a topic goes with it.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,26 @@
 """Where the ACLs and quotas of this cluster came from, as it tells a link that follows it. Pure.
 
 See docs/design/links.md.
+
+The image has the *origin* of each right that a link has copied, until anything changes or removes that right. The
+record of an inherited right outlasts the link, and the revocation of the right. An origin is a cluster id and the time
+of that cluster's founding, because a site may be rebuilt with its old id.
+
+A link names its cluster in DescribeAcls and DescribeClientQuotas. The lists in the answer travel in tagged fields
+numbered from 10,000. Kafka skips them, they need no further ACL, and they come from the same image as the rights
+themselves.
+
+The origins have these limits:
+
+- A link that was deleted below feature level 11 has left no memory.
+- A link forgets an inherited right once it follows that cluster again and the two agree. The rights of at most 100
+  former sources are kept.
+- If a cluster takes over some topics and then removes the prefixed or cluster-wide ACLs of the others, a link back
+  removes those at the old site too. The check says so.
+- A promotion by force counts all rights of the link as copies, because one that was set by hand at the standby may be
+  older than a lost revocation.
+- A quota that is changed at both ends of a two-way link within one round may end up exchanged. Both links then report
+  it.
 """
 
 from __future__ import annotations

@@ -8,6 +8,10 @@ a cancellation returns to `replicas` without `adding`. Invariants:
   that a later reassignment drops also stays until then; it is in both `adding` and `removing`.
 - I4: the leader epoch increases whenever a replica is removed. If the same broker gets the partition again, its delayed
   fetches are rejected and cannot report progress for a deleted log.
+
+A new reassignment may replace a running one. Cancelling the new one restores the replicas from before the first.
+Replicas that only a replaced reassignment needed are removed immediately, unless they are in the ISR. If a leader's ISR
+change completes a reassignment that removes this leader, `AlterPartition` returns NEW_LEADER_ELECTED.
 """
 
 from __future__ import annotations

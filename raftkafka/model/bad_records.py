@@ -3,6 +3,9 @@
 A client takes a record that is not named for a valid one, which it may send again. If no record is named, it blames
 them all. Invariant: a list that is cut keeps its first records, and so blames no valid record. A bad one that is
 left out is named when it comes again.
+
+Responses name them from Produce version 8. A list that is cut keeps two records, because with fewer librdkafka would
+blame the valid ones too.
 """
 
 from __future__ import annotations

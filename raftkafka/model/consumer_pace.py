@@ -6,6 +6,8 @@ one full queue. Amounts here are in units of one such queue.
 
 Invariants: a consumer is paced only after a pause, and only until it has caught up. The pace is higher than the
 throughput that the consumer reached with that pause.
+
+Responses report no throttle time. Pacing from the first fetch would slow down consumers that never pause.
 """
 
 from __future__ import annotations

@@ -3,6 +3,16 @@
 Terms and indexes repeat when a majority of the voters loses its files or goes back to older copies. A lineage
 is a set of facts, and may have gaps. Invariant: the committed facts of one history never contradict each other.
 See docs/design/recovery.md.
+
+A *span* is a term, its range of indexes, and the random token in the no-op that begins the term. A *landmark* is the
+index and time at which the cluster was founded, or a node became the controller. It comes from two znodes that every
+release writes and no client can change. Two lineages contradict each other if their spans overlap or are out of order,
+or if one term or landmark has two values.
+
+A lineage keeps the founding and the last 512 terms, so a wiped majority is always noticed. Older copies can go
+unnoticed if the fork lies further back, or in entries of a release before 0.4.0. A node that starts then sets aside the
+logs that the metadata lacks, but may truncate the others to match their leaders. A node that was down for more than 512
+terms, or while the others were upgraded, may keep the logs of deleted topics as `*-stray`.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 Such a batch must get the same error (docs/design/produce.md#behind-a-refusal). Invariant: one refusal is passed
 on once, so a producer that has given up the refused batch learns of the gap at its next try.
+
+Each connection remembers where the batch behind each refused one begins. A leader that steps down does the same for its
+uncommitted batches, which it may lose before it leads again.
 """
 
 from __future__ import annotations

@@ -6,6 +6,10 @@ See docs/design/event-loop.md.
 
 Invariant: code between two yield points is atomic. Anything may change during a pause, so iterate over values, such as
 a request or an image, or over a copy.
+
+`sliced` has a yield point after every item, even the only one, because the loop around it may have none. That costs
+about 0.2 µs for each item. Loops over cheap rows use `sliced_rows` or `sliced_sparsely`, which do not pause for up to
+16 rows.
 """
 
 from __future__ import annotations

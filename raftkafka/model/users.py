@@ -1,4 +1,8 @@
-"""The name of a user, which can have several spellings if it comes from a certificate."""
+"""The name of a user, which can have several spellings if it comes from a certificate.
+
+Normalizing stored names would not do: a mapping rule can give each spelling another user, and a SASL user must not gain
+a second spelling.
+"""
 
 from __future__ import annotations
 

@@ -4,6 +4,9 @@ A full collection visits every live object. Ten thousand partitions are half a m
 0.2 s each time the process grows by a quarter. Its survivors are therefore frozen (`gc.freeze`). Reference counts
 still free frozen objects, so whatever comes and goes must break its own cycles (docs/design/event-loop.md). Invariant:
 a cycle that was overlooked cannot grow the heap without bound, because a heap that has doubled is collected as a whole.
+
+A full collection every hour would stall a healthy node. Nodes that run inside another program leave the collector
+alone.
 """
 
 from __future__ import annotations

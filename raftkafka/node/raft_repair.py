@@ -2,6 +2,22 @@
 
 Invariants: files are set aside only while a majority of the voters runs without them; their vote ends before
 the first file moves; a start that is refused has changed no file.
+
+With other voters, the node replaces its files in these cases. As the only voter, it fails to start:
+
+- The journal or snapshot is damaged, unreadable or missing, or they do not fit together.
+- The journal ends before the position in `synced-end`, which is written after each fsync.
+
+If the journal otherwise ends before an entry that `cluster-history` knows to be committed, the node does not campaign
+until it has a leader, and votes only for a log with that entry. The only voter fails to start.
+
+`directory.id` is written again if it differs in at most four bytes from the id in the voter set. If it is missing or
+malformed, the only voter writes it again, and any other node replaces its files.
+
+The node's new directory id has a fixed prefix, which asks the controller to return the vote whatever its settings say.
+
+A leader sends its snapshot from memory, so damage to the file matters only at the next start. Retention and compaction
+wait until a node's metadata is current, because a snapshot may have older configs.
 """
 
 from __future__ import annotations

@@ -4,6 +4,12 @@ Ready means that the listeners are open and Raft is running, not that there is a
 would kill the first of three nodes while it waits for the others. The status line and `/health/ready` show what the
 node is waiting for. Watchdog pings come from the loop that serves clients, so a stuck loop causes a restart, unless
 it waits for a disk. See docs/design/tooling.md.
+
+Startup and shutdown extend their timeouts for up to an hour while the loop runs. An interrupted shutdown costs more
+than a slow one.
+
+Notifications never block. A stalled systemd journal delays the node once for 50 ms, after which log records are dropped
+and counted. Both protocols are simple, so the node does not depend on libsystemd.
 """
 
 from __future__ import annotations

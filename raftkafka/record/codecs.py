@@ -13,6 +13,9 @@ empty blocks, members and chunks yield nothing. The decompressors that are slow 
 - zstd: one frame at level 3.
 
 The `tight` form of each is as small as a producer's best settings make it, and may take a hundred times as long.
+
+A produce check or a search by time hands a batch of empty blocks to a thread. Compaction, share groups and links pause
+within gzip and snappy.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 Pure; may pause. Invariants: only the records of a portion become objects, and consecutive portions have every
 record from the cursor's first offset on, once and in order.
+
+The console reads portions of at most 200 records or 256 KiB, and decompresses large batches in a thread.
 """
 
 from __future__ import annotations

@@ -8,6 +8,11 @@ frame soon polls its sockets for up to `max_s` instead of sleeping. Seastar (`--
 Invariants: polling delays nothing, because each poll is an ordinary loop turn. A loop without traffic never polls. A
 miss costs at most `max_s` of CPU time, and polling continues only while three of four frames arrive in time, apart from
 increasingly rare trials. Other runnable processes on the core go first; the loop then sleeps and counts a miss.
+
+A node does not poll after a request that took over 10 ms, such as a fetch that waited. Each poll calls `sched_yield`,
+and the loop sleeps if another process runs for 100 µs. A lower threshold would react to every commit of a file system's
+journal. Polling for 500 µs on nodes would gain another 10% with `log.flush.policy=group`, but would keep lightly loaded
+nodes busy.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 Sans-IO. Invariants: every length is checked against a limit before use; `receive` raises only ProtocolError;
 records stay views of the input. The layout is in docs/reference/protocol.md.
+
+A single-partition Produce with a ten-character client id has 53 to 68 bytes of overhead.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 A thread that takes the GIL to start a sync and again to report its end makes a produce wait for four thread switches.
 These threads share only numbers with the loop, so their compiled loop never takes it. A byte in a pipe names a row of
 a `SyncTable`. Invariant: each thread has a row, so neither pipe can fill up. Further jobs wait on the loop.
+
+A sync of a new file, which includes its directory, or of more than 64 files runs in an ordinary thread.
 """
 
 from __future__ import annotations

@@ -2,6 +2,20 @@
 
 Pure: times are the loop's clock in seconds. Invariant: silence counts as a stall only once the peer speaks
 again, so a dead, frozen or unreachable node gets no allowance. See docs/design/raft.md.
+
+A stall is one of these delays, if it exceeds half of `controller.quorum.election.timeout.ms`:
+
+- The node's own Raft timer fires late. This time does not count as the silence of a peer, whose messages may be unread.
+- A peer's heartbeat or keepalive arrives late.
+- A term ends without a leader.
+
+A peer's slack is never less than the node's own. The timeouts grow as follows:
+
+- an election: by 1 to 1.5 times the slack of the leader, or of the quickest majority if there is no leader
+- a leader's wait for a majority: by the slack of the quickest majority, and a proposal by twice that
+- a Raft link's connect, handshake and silence: by the slack of the peer
+- requests, logins and probes between brokers: by three times the slack of the peer, also while they wait
+- a broker's session on the controller: by the slack of the broker
 """
 
 from __future__ import annotations

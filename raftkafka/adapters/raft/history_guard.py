@@ -4,6 +4,17 @@ Nodes report their lineages when they connect, and again when they learn of a ne
 report precedes its entries on every link; no entry or snapshot that contradicts `OwnHistory` reaches the journal; a
 peer is called foreign only for facts that cannot occur in one history, never for being a stale leader; a node helps
 to elect no log that lacks an entry which it knows to be committed, even if its own journal has lost that entry.
+
+- A node follows a leader only if the leader's log has all that the node knows to be committed. A stale leader fails
+  this test without being foreign.
+- A peer is *foreign* if its committed facts contradict the node's, or if the two have different tokens for one term.
+  The node ignores it and sends it no requests.
+- A follower of a partition connects to the leader only after that node, or else the controller, has passed the
+  comparison.
+- A node checks its own snapshot and entries too, which finds directories that do not belong together.
+- A single voter sends nothing of its term before the term is durable. Otherwise a crash could give that term two
+  tokens.
+- A leader of a release before 0.4.0 sends no lineage, so its entries can pass if their terms happen to match.
 """
 
 from __future__ import annotations

@@ -7,6 +7,9 @@ run ahead of a sync; a failed write or sync is fatal and never retried.
 A full disk is not a failure. RESERVE_BYTES are preallocated beyond the end of the segment, so commands that free space
 (retention, deletions) can still commit. When the reserve is used up, records wait in memory unacknowledged, and the
 write is retried until there is space.
+
+After a crash, damage to the final records can look like a torn write. These records are truncated, but a majority still
+has them.
 """
 
 from __future__ import annotations

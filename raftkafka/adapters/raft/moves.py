@@ -2,6 +2,12 @@
 
 Every node announces its address to its peers (like UpdateRaftVoter in KIP-853). Invariants: an address is
 recorded only after the voter has answered there with its registered directory; a move never changes which nodes vote.
+
+The announced address comes from `controller.quorum.voters`, or else from `controller.listener`. In the second case the
+leader keeps the old address as long as that address works, because the voter may be behind a gateway.
+
+While the name server is slow or down, nodes dial the addresses of its last answer (`client/connection/names.py`), which
+is safe because they authenticate each other.
 """
 
 from __future__ import annotations

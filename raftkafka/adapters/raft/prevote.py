@@ -4,6 +4,10 @@ No I/O of its own. This is fix 8 of docs/design/raft.md. Without it, a partition
 term and deposes a healthy leader. Invariants: requesting or granting a pre-vote changes no term and no vote; a voter in
 contact with a leader grants none; a voter that cannot store a vote requests none and grants none; a voter with an empty
 log begins a cluster only as its `FoundingGuard` allows.
+
+A voter requests pre-votes within 50 ms of losing its connection to the leader. Other voters agree only if they have
+also lost the leader. To avoid split votes, a voter that agrees delays its own campaign. If two voters ask at once, the
+one with the lower id yields.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 Invariants: the library receives only complete snapshots that are newer than its state; once the log has been
 cut, a complete snapshot is always available to send; the log is cut only after the snapshot is durable.
+
+A follower answers the last chunk of a snapshot only after it has installed the snapshot. That blocks the event loop for
+one fsync, which affects only a node that is already far behind.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 Pure: times are the loop's clock in seconds. Invariants: a single stall, however long, adds no time; the slack
 never exceeds `FACTOR * STALL_MAX_S`; it returns to zero when the stalls end.
+
+A second stall soon after the first sets the slack to twice the shorter of the two. Further stalls at most double it.
 """
 
 from __future__ import annotations

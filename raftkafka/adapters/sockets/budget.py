@@ -4,6 +4,9 @@ A socket is *provisional* until a listener admits it, and again while it lingers
 connections are provisional. Invariants: admitted clients take at most half of the process's descriptors. Provisional
 sockets get the unused part of that half and a reserve. Beyond that, a new one replaces an old one, so another node or a
 health check always finds a descriptor.
+
+The reserve is 1/32 of the process's limit, and Raft's port has another 1/32 for its handshakes. The socket that is
+replaced is a closing one, or else one of the port and address that have the most.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 OpenSSL does not read the socket itself: it would not return for as long as a peer sends records without content, such as
 key updates. See docs/design/connections.md.
+
+Four records leave in one system call, because that call costs more than their encryption. Outgoing connections keep the
+event loop's transports, so a follower decrypts on its loop.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 OpenTelemetry is an extra (`raftkafka[otel]`) and is imported only if tracing is on. An SDK thread exports
 spans from a bounded queue. Spans are dropped and counted if the queue is full or the export fails. The node waits for
 the collector only at shutdown, for at most STOP_MAX_S.
+
+Settings, environment variables and attributes use OpenTelemetry's names. Broker attributes have no convention, so they
+use `raftkafka.*`. The default sampling rate is 1%, because a broker serves many short requests.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 A thread sends what the socket takes, and returns. The loop then waits until the socket has room, so a slow client takes
 no thread. Invariant (I15): a region is sent from its file only within TRUSTED_S of its verification, and never after
 the file has shrunk. Otherwise the regions are read into memory and verified there, once.
+
+If the system refuses a thread, the transport sends the response. It cannot send a region, so it then closes the
+connection.
 """
 
 from __future__ import annotations

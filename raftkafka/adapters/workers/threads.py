@@ -2,6 +2,9 @@
 
 A `concurrent.futures` pool costs a lock, two futures and three loop turns per call. Invariant: a started call finishes
 even if the caller stops waiting. See docs/design/connections.md.
+
+Readers and senders each get one thread for each core, from two to eight. They start on first use, and all but one end
+after 10 idle seconds. Syncs have other threads, because they always wait for the device.
 """
 
 from __future__ import annotations

@@ -4,6 +4,18 @@ A vote belongs to a disk, so this takes two changes of the voter set: the old vo
 is added. The intent is first stored in `Upkeep.returning`, so any later controller finishes the job. Invariant: a vote
 is removed only while the working votes are a majority of the intended set, which includes the returning voters. The
 set therefore cannot shrink step by step, however many nodes vanish halfway.
+
+The old vote is removed only if these hold too:
+
+- The node is connected with another disk, and authenticates with that disk's id at an address where the other voters
+  can dial it. The address may be new.
+- The connected process is the registered, unfenced broker. That holds if the broker registered after the process
+  connected, or if its link has outlasted a session timeout. A second process that is started with the id of a running
+  voter therefore takes no vote.
+
+The controller works on one node at a time, and an addition goes before any removal. A node that vanishes between the
+two changes keeps its claim to a vote, and blocks no other node. `rk cluster remove-voter` and `rk cluster remove` end
+the claim.
 """
 
 from __future__ import annotations

@@ -3,6 +3,14 @@
 The other replicas have left the ISR, but may still have every record, as after a rolling stop. Invariant (I4):
 one of them is elected unasked only if it holds all that the lost log held. The lost log takes no records until its node
 restarts, and that changes the partition epoch, so the proof is still true when the command is applied.
+
+After a clean shutdown, or if it finds the damage while it runs, a node knows the start, the end and the last leader
+epoch of its log. The controller asks all replicas (DescribeReplicas), and elects one that has the same last epoch and
+reaches both offsets.
+
+Nothing shows where a log ended if its replica was alone in the ISR when it crashed. A replica is also alone if, after a
+crash of all nodes, a new controller fences all other replicas before any has registered. That needs a majority of
+voters without them.
 """
 
 from __future__ import annotations

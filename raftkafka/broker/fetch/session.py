@@ -6,6 +6,13 @@ completes. Loops over rows may pause, and another request of the session may run
 
 Invariant: a row that is not due has nothing to report. A served row moves to the end of the list, so rows that did not
 fit in one response come first in the next.
+
+If a follower's request omits a partition, the leader treats it as a repeat of the last fetch of that partition. Both
+sides check idle partitions in slow rounds (`storage/replica/rounds.py`), which take at most a quarter of
+`replica.lag.time.max.ms`.
+
+A session applies deleted topics and changed ACLs in its next fetch, so a metadata change does not scan the sessions'
+partitions. One pass, at most every 5 s, lets idle sessions release the logs of deleted topics.
 """
 
 from __future__ import annotations

@@ -2,6 +2,12 @@
 
 The cluster's health, the console, the metrics and the log all read this table, so a job needs no code of its
 own to be seen. Invariant: a stall is computed when the table is read, so it shows even if every other job hangs too.
+
+An unexpected exception expires as a problem, because often no later step proves a recovery. The table is in memory, so
+a restart resets the age of a problem.
+
+Code finds the table through a context variable. A constructor argument would have to pass through every object that
+starts a task.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A kind's value names it in the log, in the metrics and in the stalls benchmark. Only a node that cannot trust
 its own state ends: the input that breaks a task on one node usually reaches the other nodes too.
+
+Every failure reaches the event loop's exception handler. A node logs and counts it there, and the simulator fails the
+run unless it injected the exception.
 """
 
 from __future__ import annotations

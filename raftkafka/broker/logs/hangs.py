@@ -3,6 +3,15 @@
 A disk hangs while one system call has been under way for the timeout. A queue of slow calls is no hang. The
 call is never abandoned or repeated: it may still succeed, and the disk is then used again. Time is counted in looks at
 the disk, so a process that was frozen does not blame its disk.
+
+The handover has these limits and costs:
+
+- A disk without any calls is not noticed until it is used.
+- A blocked loop also stops the node's other directories and its HTTP port. The chart's liveness probe restarts such a
+  pod after about a minute. A node that is fenced for it stays eligible only by the usual rules.
+- One worker opens the logs of all directories. While it waits for a hung disk, the node hands over its new replicas.
+- The first write after a replica has stepped back waits for one fsync and one round trip to the controller.
+- After a pause of all disks, one node may lead most partitions until the next leader balance.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 Invariants: a commit is released only after its bytes are synced in their segments (I1). A log is opened only after
 its entries are replayed, and no entry of an earlier log of its partition can reach a new one. The journal stays until all
 of it is applied, or the cluster has given up the logs that are missing.
+
+A checkpoint begins when half of the journal is in use, when the average log has 512 KiB to sync, and every minute. It
+syncs up to four logs at a time, and more only when the journal is nearly full.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 After a crash, a log consists of its folder, its state and its entries in the journal. Only the folder moves, so
 the start brings the other two along. Invariant (I1): the old directory lists a log until its entries are durable in the
 folder, and durably forgets it before the log opens. So a start that fails is repeated, and a replay never meets later writes.
+
+If a broker finds two logs for one partition, it uses the newer one, because the older one was abandoned. If their age
+is unknown, it refuses to start.
 """
 
 from __future__ import annotations

@@ -1,6 +1,14 @@
 """Decides whether a replica is fit to lead, to fetch and to stay in the ISR, given the state of its log and its disk.
 
 The node's heartbeats report the unfit replicas, and the controller then moves their duties to other replicas.
+
+A leader on a full disk hands over after one second, in which its followers learn the high watermark. If it is alone in
+the ISR, it leaves its last records uncommitted until it can append again. The exception is a leader that must commit
+them before it may serve consumers at all.
+
+A directory is suspect while Raft's disk hangs, and for one to three timeouts after a repeated hang. Its replicas then
+lead and rejoin only where the ISR would otherwise have fewer members than two, or than `min.insync.replicas`. This
+limits flapping, and cannot prolong a pause of all disks.
 """
 
 from __future__ import annotations

@@ -7,6 +7,9 @@ uncommitted when the fetch arrived.
 
 Invariant: only responses wait, never the progress that a fetch reports. Waits are suspended for growing times unless
 they prove useful, because they would only delay producers that send at their own pace.
+
+Such producers are delayed by one trial wait every five seconds. Nothing is gathered with `replica.selector.class`, or
+for a follower that is behind. Large batches gain nothing: their cost is in copying and in the page cache.
 """
 
 from __future__ import annotations

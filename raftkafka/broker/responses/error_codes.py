@@ -1,6 +1,9 @@
 """Finds the error code of a response, wherever its rows have it.
 
 The types of the fields say where to look: every `ErrorCode`, at any depth, is an error unless `_NOT_ERRORS` lists it.
+
+The error metric sees our response, not its translation. An error that only a Kafka codec adds, such as
+GROUP_ID_NOT_FOUND in DescribeGroups from version 6 on, is not counted.
 """
 
 from __future__ import annotations

@@ -4,6 +4,15 @@ A consumer group changes in memory first, and is never rolled back. Invariants: 
 order of their changes, without gaps, so the log holds an earlier state of the memory. No response rests on a change
 before it is committed (G2). Records that the log refuses wait here until it takes them. A change that cannot be
 encoded would leave a gap, so the shard is loaded again from the log. That group's request fails, and the others retry.
+
+Each group may be one request ahead of the log, so the journal stays bounded. Heartbeats that ask for nothing
+still succeed.
+
+Any prefix of the records is a safe state. The records of a small change go into one batch. A large change may span
+batches, and its deciding record comes after those that it needs: the target epoch after the targets, and the group
+epoch after the members of an upgrade.
+
+The records may exceed `max.message.bytes`, because no client chooses the size of an assignment. A subscription may not.
 """
 
 from __future__ import annotations

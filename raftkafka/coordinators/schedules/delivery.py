@@ -3,6 +3,12 @@
 Invariant (D2): a batch is sent only after the note that names it is committed, and the next one only after the
 target has committed it. A new leader therefore sends the same batch again, which the target recognizes. A note is appended
 only while the state has all earlier notes, and without a pause after its condition was checked (D3).
+
+A batch that the target refuses is halved until the refused record is alone. That record keeps waiting, and the others
+pass it.
+
+A batch costs three replicated writes, so a leader gathers due records for 50 ms. If the target's limits tighten after
+`taken`, that batch blocks its partition until they are relaxed. Returning its records could deliver them twice.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Remembers where the next records of a schedule lie, so that each can be read without the rest of its batch.
 
 Invariant (I15): a place has the checksum that its record had in a verified batch. A record takes 17 bytes.
+
+A large batch is read once for each hour in which some of its records are due, and again by a new leader. The first
+records of a backlog with random times wait for these reads.
 """
 
 from __future__ import annotations

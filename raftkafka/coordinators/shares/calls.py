@@ -3,6 +3,8 @@
 Some clients *tour*: they fetch from one broker at a time, and wait there for `fetch.max.wait.ms`. With jobs on
 one of three nodes, such a worker would do one job each second. A lost call costs only that wait. Invariant: a call ends
 a bounded number of fetches, so a stale one cannot make idle members spin.
+
+librdkafka tours, and so do Java and franz-go with a record limit. The request is CallShareMembers.
 """
 
 from __future__ import annotations

@@ -3,6 +3,14 @@
 Such a log keeps all its records, except while this module lifts the hold. Followers never lift it, and take
 their leader's log start. Invariant (S10): the hold is lifted only up to a start offset that the group's coordinator has
 just committed, and only while the claim of that write lasts.
+
+If a segment is past its retention, the leader loads each group's state, and stores it again. Retention then deletes the
+segments below the lowest start offset that was committed. No offset is remembered between two checks, so a restart, a
+new leader, a deleted group and a recreated topic need no rules. A reset voids the claim, which restores the hold. The
+loaded state has already been compared with the log's epochs, so records that replace lost ones are kept too.
+
+In a tiered topic, the same limit applies to the retention of both tiers. Local retention ignores it, because share
+groups read from the store.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 A worker that takes one job at a time would make the leader read, verify and unfold its batch for each job.
 Invariant: a batch is kept for one share-partition, which ends with its leadership, so its offsets never get other records.
+
+The leader keeps the batch and the positions of its records for the next fetch, in up to 32 MiB for the node.
 """
 
 from __future__ import annotations

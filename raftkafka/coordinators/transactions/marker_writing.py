@@ -1,6 +1,9 @@
 """Markers of transactions: written to the partitions that this broker leads, and sent to the leaders of the others.
 
 Invariant: a marker is acknowledged once it is committed, and repeated until every partition has acknowledged it.
+
+A transaction is complete only when no partition holds records that wait for its marker. If a partition refuses the
+marker, the coordinator logs a warning and retries, because the commit has been acknowledged.
 """
 
 from __future__ import annotations

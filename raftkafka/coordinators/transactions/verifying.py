@@ -3,6 +3,11 @@ that partition (KIP-890).
 
 Without that, a delayed request could open a transaction that its producer has ended already, and hold
 consumers back until it times out.
+
+A marker that arrives between the confirmation and the append cancels the confirmation.
+
+The confirmation needs no task if the same node coordinates the transaction, and has stored the partition already
+(`Verifier.admit_at_once`).
 """
 
 from __future__ import annotations

@@ -3,6 +3,15 @@
 Pure; may pause. Invariants: a plan keeps the number of replicas of every partition, and adds replicas only to
 available brokers that have room. It makes two replicas share a machine or a rack only to empty a leaving broker that has
 no better successor.
+
+The planner starts from the current placement and works in this order:
+
+1. It moves replicas off leaving brokers.
+2. It separates replicas that share a machine, and then those that share a rack. No later step undoes this.
+3. It evens out the replica counts.
+4. It exchanges large replicas for small ones if the bytes are still uneven.
+5. It moves replicas off disks that are much fuller than the others. No step adds a replica to a disk without room.
+6. It reorders replicas to even out the preferred leaders, which copies nothing.
 """
 
 from __future__ import annotations

@@ -4,6 +4,10 @@ A producer cannot choose offsets or append times. So the loader stages segment f
 the topics, whose logs start from those files (docs/design/tooling.md). Invariants: an existing topic is never touched;
 no topic is created before every node has all its files. So `serve` can be repeated after an interruption, as long as
 the staged files stay.
+
+The files go to `.staged/TOPIC-PARTITION/` in the log directory of every replica. `rk log adopt` would cost every test a
+second start, and a prepared Raft snapshot would duplicate the controller's decisions. Loaded topics do not expire or
+compact records until their configs are changed.
 """
 
 from __future__ import annotations

@@ -14,4 +14,7 @@
 
 `service` joins the halves. Both read a backup through `sources`, `reader` and `downloads`. A node
 that stops uses `last_point` and `unsaved`.
+
+A restored log skips offsets. A lost cluster's last offsets are unknown, so the skip has a margin. The margin grows with
+time, so that a repeated restore passes the first.
 """

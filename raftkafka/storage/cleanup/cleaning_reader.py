@@ -4,6 +4,12 @@ Python code in a thread would keep the event loop waiting for the interpreter lo
 the lock after every call of a codec. So the work per batch runs on the loop in slices. A thread gets only long calls
 that release the lock: the compiled key map, and the codecs for large batches. It sees bytes and the key map, never the
 log or its files, so a cleaning can be abandoned at any time.
+
+Where nothing was compiled, all work runs on the loop in slices.
+
+The first pass marks each superseded record in a bitmap, which takes at most an eighth of the key map's memory in
+addition. In a batch without gaps, the second pass reads only the other records. It does not decompress a batch whose
+records are all marked.
 """
 
 from __future__ import annotations

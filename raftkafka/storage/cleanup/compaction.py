@@ -12,6 +12,11 @@ Invariants (I14):
 - Batches that cannot be decoded are copied unchanged.
 - An empty batch stays if it is the last of its segment, the first of a leader epoch or the last of a producer that has
   not expired. This preserves segment boundaries, the epoch history and producer sequences. It is never a control batch.
+
+Such a placeholder loses its producer id by the second cleaning, so it keeps no transaction marker alive. Gaps are valid
+only under a `compact` policy or if the partition has a `sparse-offsets` file, which a follower creates before it copies
+its first gap. A flipped bit in a base offset can go undetected if it only moves the batch within a gap. A truncation, a
+deletion or a shutdown aborts a pass.
 """
 
 from __future__ import annotations

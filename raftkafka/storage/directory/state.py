@@ -2,6 +2,9 @@
 
 These are the facts by which a start deletes, truncates or exposes records (docs/design/storage.md). The names of the
 fields are part of the stored format.
+
+A log is listed here before any of its records is acknowledged. If a listed log is missing at startup, the directory
+gets a new id, and the controller asks for the remaining logs (`LOG_DIR_NOT_FOUND`).
 """
 
 from __future__ import annotations

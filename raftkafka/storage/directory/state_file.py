@@ -2,6 +2,12 @@
 
 A change is first made in memory, then appended to both copies, and then synced. Invariants: either copy alone
 has every synced change, so the loss of one costs nothing. A failed sync is never retried. See docs/design/storage.md.
+
+Idle logs cost little. The checkpoint of the high watermarks runs every five seconds, and describes only the logs whose
+offsets have moved. The checkpoint of the recovery points describes all logs, once a minute.
+
+Retention must work on a full disk, so it announces a new start with an empty file `<offset>.start` until the state has
+it.
 """
 
 from __future__ import annotations

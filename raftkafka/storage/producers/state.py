@@ -12,6 +12,8 @@ the open transaction i64`, -1 for none.
 Kafka writes one row per producer. This module writes a row for each of the last five batches, so all five survive a
 restart. The newest comes last, because Kafka keeps the last row that it reads. A producer known only from a marker has
 one row with last offset -1.
+
+A truncation can undo up to 128 appends in memory. A longer truncation replays batch headers from the newest snapshot.
 """
 
 from __future__ import annotations

@@ -4,6 +4,10 @@ Earlier releases stored that field as the producer sent it, and some clients lea
 only the stated values. So a lookup compares a few headers of a segment with their records. If one is wrong, it also
 searches by the first timestamp of each batch, which assumes that times ascend except within `WINDOW_BYTES`. Reading all
 records would be exact, but would stall the event loop.
+
+A search by time hands a batch that decompresses to more than 2 MiB to a thread, and then starts again.
+
+A batch that cannot be decoded counts as one record.
 """
 
 from __future__ import annotations

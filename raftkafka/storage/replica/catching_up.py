@@ -6,6 +6,13 @@ continues its log only if nothing has expired at or after its end since it began
 
 A follower that begins with an empty log has nothing to delete, so earlier expiries do not concern it. That holds for one
 leader: another one may have compacted more. So the leader knows this in memory only.
+
+- Each log has an offset at or after which nothing has expired. It is the name of an empty file `<offset>.expired.tmp`.
+  For a compacted log without the file, that offset is the log's end. For a follower that copies a gap, it is the
+  leader's high watermark.
+- The leader sends a follower whose log ends below that offset back to the log start, unless it is in the ISR or ELR.
+- Nothing expires ahead of a follower that is catching up, so a long copy ends. This protection ends once the follower
+  has stalled for `delete.retention.ms`, and at least 30 seconds.
 """
 
 from __future__ import annotations

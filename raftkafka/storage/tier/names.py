@@ -10,6 +10,9 @@
 Each upload writes a new manifest, with the next *generation* of its partition. A *stem* is the generation for which an object
 was written, and a random number. So no name is used twice (O1). A manifest adds only objects of its own generation to those
 of the manifest before, so an object that a later generation does not reach can never be reached again (O9).
+
+The index of a remote segment has the checksums of its 2 MB *blocks*, every aborted transaction that overlaps it, and
+the producers at its end.
 """
 
 from __future__ import annotations

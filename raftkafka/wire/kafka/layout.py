@@ -2,6 +2,12 @@
 
 A field is declared once for both directions, under the attribute name of our value class. That class may have
 more or fewer fields than Kafka's structure: extra fields are ignored, and missing ones get defaults.
+
+Tests compare the derived codecs with a plain interpreter (`tests/support/protocol/layout_interpreter.py`).
+
+The first request of each version pays a few milliseconds for its codec. A traceback names the codec, such as
+`<reader of OffsetCommit, version 9>`, but cannot show its line. To read the text, print the `FunctionText` in
+`compiled`.
 """
 
 from __future__ import annotations

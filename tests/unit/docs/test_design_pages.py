@@ -14,7 +14,7 @@ DESIGN = ROOT / "docs" / "design"
 def test_the_index_lists_every_page_with_its_title():
     pages = [page for page in DESIGN.glob("*.md") if page.name != "README.md"]
     expected = [(page.read_text(encoding="utf-8").splitlines()[0].removeprefix("# "), page.name) for page in pages]
-    listed = re.findall(r"^\| \[(.+?)\]\((.+?)\) \|", (DESIGN / "README.md").read_text(encoding="utf-8"), re.MULTILINE)
+    listed = re.findall(r"^- \[(.+?)\]\((.+?)\)$", (DESIGN / "README.md").read_text(encoding="utf-8"), re.MULTILINE)
     assert listed
     assert sorted(listed) == sorted(expected)
 

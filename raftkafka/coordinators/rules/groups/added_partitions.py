@@ -3,6 +3,11 @@
 Pure. The group must get all records of such a partition, so it has a *start* there until it commits. Each offset
 stores how many partitions its group knows. Invariant: a commit keeps that number, and it rises only behind the starts in
 the log. Any coordinator therefore finds the starts that are missing, and none brings back an offset that was deleted.
+
+Commit times decide only for offsets without that number: a running group commits after the growth, and clocks differ.
+
+A start is offset 0 with a flag. OffsetFetch asks the leader for the earliest offset instead, because a consumer that is
+out of range may jump to the end. Any commit replaces a start, also a negative one.
 """
 
 from __future__ import annotations

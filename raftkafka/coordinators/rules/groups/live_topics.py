@@ -3,6 +3,12 @@
 Pure. An offset is *live* while the topic in which it was committed exists, and *dead* from then on. Invariant:
 the metadata here is at least as new as that of every earlier coordinator of the log when it wrote its last offset
 (`coordinators/groups/coordinator.py`). An id that it lacks is therefore that of a deleted topic, and never of a newer one.
+
+A commit is refused if it carries the id of a deleted topic, or if its member still holds that topic's partition.
+
+An offset without an id belongs to the topic that has its name when a coordinator takes over. That coordinator writes it
+again with the id. The commit time cannot decide instead: adopted offsets are older than their topics. So such an offset
+passes to a new topic if the recreation was missed before any coordinator of release 0.6.0 or later had loaded it.
 """
 
 from __future__ import annotations

@@ -12,6 +12,11 @@ only in that topic, and so does a third field with the partitions that the group
 Two more tagged fields are rare. One has the time of expiry that a client has asked for: Kafka writes version 1 then, which
 has no topic id. The other has an offset below -1, and the offset's own field is then -1: earlier releases would pass such
 an offset to native clients, which take it for a malformed message.
+
+Release 0.6.0 ignores the time of expiry. A restore keeps it. A link cannot, because OffsetFetch does not report it.
+
+Logs from before 0.6.0 can have a tombstone for the empty group id and the partition -2147483648. It ends a topic's
+offsets in all groups.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 Pure. A *suspect* is a record that was lost with a worker, and has used up half of its deliveries. Invariant: a
 delivery that has a suspect has no other record.
+
+Brokers do not know each other's suspects, so each delays its own by a different time. Some clients fetch from all
+brokers at once. For these, the brokers alternate every second, by their clocks, and only one gives out suspects at a
+time.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 Pure. A record is BLOCKED until its keys are read, and then while an earlier record has its serial key. Nothing
 here is stored: a new leader reads the unfinished records again. Invariant (S11): a serial record that an earlier leader
 may have delivered waits for as long as that lock could last.
+
+A record that waits for its key is blocked, and takes no lock. It is stored as available, so a contiguous backlog is one
+range. The leader keeps 8 bytes for each, and reads further only when a member finds nothing to take.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 A write that is given up is written again, and takes just as long. So these timeouts do not detect failures: they are as
 long as they can be, and a wait ends earlier if its partition gets another leader.
+
+A leader gives a write up only when its partition has a new leader epoch, its connection ends, or 40 s have passed.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 Invariant (S13): a record is needless only if another one with its key is first delivered after it was enqueued. A key that
 is forgotten only leads to a further run.
+
+At a unique record's first delivery, the leader notes the partition's end offset. A record with that key below this
+offset was written before the job started, so the leader finishes it. A delayed job carries the end offset from the time
+of its enqueue. None of this is stored, so a new leader repeats.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 Runs on the controller. Invariant: a topic is deleted only after all its leaders have confirmed, under the hold, that
 it is empty. A topic with records stays open, and the restore waits for the operator.
+
+An empty topic is closed before it is replaced. A deletion right after a check could lose a write in between. A leader
+that knows of the closing takes no more writes, so its report of an empty log is final.
 """
 
 from __future__ import annotations

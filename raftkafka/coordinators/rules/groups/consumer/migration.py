@@ -5,6 +5,9 @@ changed meanwhile. Invariant (G8): whatever a member may still be reading stays 
 
 The record that makes the new kind valid follows all records that it needs, and precedes the tombstones of the old kind.
 A coordinator that finds only the first records therefore loads one kind whole.
+
+A downgrade to the classic protocol always rebalances. Only a classic leader watches the topics of all members. The
+stored record has no leader, which tells the next coordinator that the rebalance is still due.
 """
 
 from __future__ import annotations

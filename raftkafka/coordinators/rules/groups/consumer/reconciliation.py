@@ -9,6 +9,13 @@ absence of a partition therefore counts as a release only after the member has l
 A member may never list a partition of a topic that it has left. Such a partition is *in doubt* once it is revoked: the
 member may be applying it still, or may have skipped it and so have nothing to report. Unless a heartbeat settles
 this, the partition is offered again. The member then applies it or has applied it, lists it, and can release it.
+
+The partitions that a member has not reported yet are stored, in a tagged field that Kafka skips. These limits remain:
+
+- A client that never reports its partitions is removed at its rebalance timeout, once the target takes one from it.
+- A client may never learn the name of a deleted or unsubscribed topic, so such partitions are revoked without a report.
+- Heartbeats have no sequence number. One that arrives after a later one of the same epoch can be taken for a release,
+  as in Kafka.
 """
 
 from __future__ import annotations

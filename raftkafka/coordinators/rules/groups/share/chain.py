@@ -2,6 +2,9 @@
 
 Pure; nothing here pauses. Their keys count from 0 after each whole state, so compaction bounds them. A key
 may still hold a change of an earlier state, which loading recognizes by its claim and its base.
+
+A small state is written whole, and a large one as changes. The coordinator logs a state whole again once its changes
+take four times its size.
 """
 
 from __future__ import annotations

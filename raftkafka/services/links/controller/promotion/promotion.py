@@ -3,6 +3,15 @@
 The topics are first sealed, so that their logs end for good, and opened only if the leaders that have reported
 those ends still lead. Invariants (L6, L9): no transaction of the source stays open, and new producer ids lie above all
 of the source's.
+
+A leader appends only under the mirror state that its copy began with. The end of a sealed log is final once the whole
+ISR has it and the leader has reported it. The command that opens a topic names the leader epochs of those reports.
+Copied group offsets carry the epoch of the mirror state, so a late request cannot replace the last one.
+
+Creating a link moves this cluster's producer ids to 2^40 and above. If the source has such ids too, a promotion moves
+ours again. It cannot do so if the source has one of the last 2^40 ids. Producers may still have ids from before the
+jump. A promoted topic therefore records its end offsets, and each new leader forgets what such producers wrote below
+them.
 """
 
 from __future__ import annotations
