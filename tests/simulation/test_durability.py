@@ -102,9 +102,9 @@ def test_an_interval_later_everything_is_synced(policy: FlushPolicy) -> None:
 
 
 @pytest.mark.core
-@pytest.mark.parametrize(("heading", "kept"), [("Three replicas", KEPT), ("One replica", KEPT_ALONE)])
-def test_the_page_says_what_is_tested(heading: str, kept: dict[tuple[str, FlushPolicy], frozenset[str]]) -> None:
-    _, _, section = PAGE.read_text(encoding="utf-8").partition(f"## {heading}\n")
+@pytest.mark.parametrize(("replicas", "kept"), [("three replicas", KEPT), ("one replica", KEPT_ALONE)])
+def test_the_page_says_what_is_tested(replicas: str, kept: dict[tuple[str, FlushPolicy], frozenset[str]]) -> None:
+    _, _, section = PAGE.read_text(encoding="utf-8").partition(f"## Which failures lose records with {replicas}?\n")
     lines = [line for line in section.partition("\n## ")[0].splitlines() if line.startswith("|")]
     header, _, *rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
     blows = [COLUMNS[cell] for cell in header[2:]]

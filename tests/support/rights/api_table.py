@@ -1,7 +1,7 @@
 """The rights that each API needs.
 
 Those of Kafka's APIs are the ones that Apache Kafka's brokers and controllers check (`KafkaApis`, `ControllerApis`, and the
-KIPs 848 and 932). Those of our own APIs are in docs/reference/security.md. None is derived from `handlers.authorization`.
+KIPs 848 and 932). None is derived from `handlers.authorization`. `page.py` writes them into docs/reference/permissions.md.
 
 A request that has rows is a function of their names. `{}` in a need stands for the name of a row.
 """

@@ -1,4 +1,4 @@
-"""The limits that docs/reference/security.md states for passwords, SCRAM messages and key sets."""
+"""The limits that docs/operations/security.md states for passwords, SCRAM messages and key sets."""
 
 from __future__ import annotations
 

@@ -14,8 +14,8 @@ from tests.support.rights import grants
 from tests.support.rights.api_table import CASES, FIRST, SECOND
 from tests.support.rights.checked import bare, checked
 from tests.support.rights.needs import NODES_ONLY
+from tests.support.rights.page import BEGIN, renewed
 
-OWN_KEYS_FROM = 10_000
 IN_SESSIONS = (ShareFetch, ShareAcknowledge)
 """Their handlers ask for the right to each topic, which `test_on_a_node.py` shows."""
 
@@ -55,17 +55,15 @@ def test_kafkas_apis_without_a_request_of_their_own_become_one_with_their_rights
             assert checked(request, grants.all_but(needs, need)).errors == {grants.CODES[need.split()[1]]}
 
 
-def test_the_manual_has_the_rights_of_our_own_apis():
-    page = (ROOT / "docs/reference/security.md").read_text(encoding="utf-8")
-    rows = re.findall(
-        r"^\| (.*?) \| (.*) \|$", page.partition("### The native protocol")[2].partition("\n#")[0], re.MULTILINE
-    )
-    for name in [each.__name__ for key, each in requests().items() if key >= OWN_KEYS_FROM]:
-        told = " ".join(rights for apis, rights in rows if name in re.findall(r"\w+", apis))
+def test_the_manual_has_the_rights_of_every_api():
+    page = (ROOT / "docs/reference/permissions.md").read_text(encoding="utf-8")
+    assert page == renewed(page), "run: python -m tests.support.rights.page docs/reference/permissions.md"
+    rows = re.findall(r"^\| (.*?) \| (.*) \|$", page.partition(BEGIN)[2], re.MULTILINE)
+    for name in [each.__name__ for each in requests().values()]:
+        [told] = [rights for apis, rights in rows if name in re.findall(r"\w+", apis)]
         needs = [need for case in CASES.get(name, ()) for need in case.needs()]
         operations = {each.operation for need in needs for each in grants.choices(need)}
-        assert told, f"{name} needs a row under 'The native protocol' in docs/reference/security.md"
-        assert set(re.findall(r"\b[A-Z_]{4,}\b", told)) >= operations, name
+        assert set(re.findall(r"\b[A-Z_]{4,}\b", told)) == operations, name
         assert ("only nodes" in told) == (name in NODES_ONLY), name
 
 
