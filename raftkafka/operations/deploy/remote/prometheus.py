@@ -1,47 +1,88 @@
-"""Makes the Prometheus service of a host watch the cluster.
+"""Makes the Prometheus service of a host watch the cluster, or forget it.
 
 The cluster's files go into a folder beside the service's configuration, which gets one job and one pattern of rule files.
-Invariant: the configuration is replaced only by one that `promtool` accepts, and the previous one is saved.
+Invariant: a change stays only if Prometheus has reloaded and scrapes every node, or cannot be asked. Otherwise the
+configuration and the folder are put back. The configuration before a change is saved.
 """
 
 from __future__ import annotations
 
 import re
 import socket
-from contextlib import ExitStack
-from pathlib import PurePosixPath
-from typing import Any, Final
+from contextlib import ExitStack, suppress
+from typing import Final
 
 import yaml
 
 from raftkafka.operations.deploy import packaged
-from raftkafka.operations.deploy.contents import JOB
 from raftkafka.operations.deploy.directory import Update
-from raftkafka.operations.deploy.logins import PROMETHEUS
+from raftkafka.operations.deploy.remote.prometheus_config import with_cluster, without_cluster
+from raftkafka.operations.deploy.remote.prometheus_service import RefusedError, Service, UncheckedError
 from raftkafka.operations.deploy.remote.session import HostError, Session, Ssh
+from raftkafka.operations.terminal.output import counted
 
-_UNIT: Final = "prometheus"
-_USUAL_FILE: Final = "/etc/prometheus/prometheus.yml"
-_CONFIG_OPTION: Final = re.compile(r"--config\.file[=\0]([^\0]+)")
-_INSTALL: Final = """
+# The scripts run in the session's directory, where `new` has the wanted files and `saved` the previous ones.
+# Files are replaced inside the folder, because Prometheus watches the folder itself for new targets.
+_HEAD: Final = """
 set -eu
-config=$1 folder=$2 group=$3
-install -d -m 755 "$folder" "$folder/rules"
-for name in $(cd new && find . -type f); do
-  install -m 640 -g "$group" "new/$name" "$folder/$name.new" && mv "$folder/$name.new" "$folder/$name"
+exec 2>&1
+config=$1 folder=$2 group=$3 is_agent=$4
+shift 4
+files_in() { (cd "$1" && find . ! -type d); }
+"""
+_IS_CURRENT: Final = """
+[ ! -e "$folder/unchecked" ]
+for name in $(files_in new); do cmp -s "new/$name" "$folder/$name"; done
+for name; do [ ! -e "$folder/$name" ]; done
+"""
+_SAVE: Final = """
+rm -rf saved
+cp -p "$config" saved.yml
+[ ! -d "$folder" ] || cp -a "$folder/." saved
+"""
+_INSTALL_FOLDER: Final = """
+install -d -m 755 "$folder"
+[ "$is_agent" ] || install -d -m 755 "$folder/rules"
+: >"$folder/unchecked"
+for name in $(files_in new); do
+  install -m 640 -g "$group" "new/$name" "$folder/$name.new"
+  mv "$folder/$name.new" "$folder/$name"
 done
-cp -p "$config" "$config.new" && cat prometheus.yml >"$config.new"
+for name; do rm -f "$folder/$name"; done
+"""
+"""The file `unchecked` makes the next run repeat the check, if this one is interrupted."""
+_INSTALL_CONFIG: Final = """
 trap 'rm -f "$config.new"' EXIT
-if command -v promtool >/dev/null; then promtool check config "$config.new" >/dev/null; fi
-if ! cmp -s "$config" "$config.new"; then
-  cp -p --backup=numbered "$config" "$config.before-raftkafka" && cat "$config.new" >"$config"
-fi
-systemctl reload prometheus 2>/dev/null || kill -HUP "$(systemctl show --value --property MainPID prometheus)"
+cp -p "$config" "$config.new"
+cat prometheus.yml >"$config.new"
+if command -v promtool >/dev/null; then promtool check config ${is_agent:+--agent} "$config.new"; fi
+cmp -s "$config" prometheus.yml || cat prometheus.yml >"$config"
+"""
+_KEEP: Final = """
+cmp -s saved.yml "$config" || cp -p --backup=numbered saved.yml "$config.before-raftkafka"
+rm -f "$folder/unchecked"
+"""
+_PUT_BACK: Final = """
+cmp -s saved.yml "$config" || cat saved.yml >"$config"
+if [ ! -d saved ]; then rm -rf "$folder" && exit; fi
+for name in unchecked $(files_in new); do [ -e "saved/$name" ] || rm -f "$folder/$name"; done
+cp -a --remove-destination saved/. "$folder"
+"""
+_DISARM: Final = """
+: >"$folder/password"
+echo '[]' >"$folder/targets.yml"
+for name; do rm -f "$folder/$name"; done
+"""
+"""These files stay valid for a configuration that still names them."""
+_DELETE: Final = """
+cd "$folder"
+rm -f ca.pem password targets.yml deployment
+rmdir rules "$folder" 2>/dev/null || true
 """
 
 
 class Prometheus:
-    """The service on the host `name`. Only `install` changes it, after `compare`. All methods raise HostError."""
+    """The service on the host `name`. Only `install`, after `compare`, and `forget` change it. All methods raise HostError."""
 
     def __init__(self, ssh: Ssh, name: str, ends: ExitStack) -> None:
         host = None if name == socket.gethostname().lower() else name
@@ -52,91 +93,135 @@ class Prometheus:
         self._session = Session(ssh, host, root=probed["root"][0], python=python, purpose="prometheus")
         ends.callback(self._session.close)
         self.name = name
-        self._config, self._group = self._service()
+        self._service = Service(self._session, python)
+        self._config, self._is_agent = self._service.config, self._service.flags.is_agent
         self._folder = self._config.with_name("raftkafka")
-        self._text, self.is_due = "", False
+        self._rules = [f"rules/{each}" for each in packaged.rules()]
+        self._unwanted = self._rules if self._is_agent else []
+        self._group = self._service.group() if self._service.is_running else ""
+        self._targets: list[str] = []
+        self.is_due = False
+
+    @property
+    def words(self) -> str:
+        """What `install` does, for the plan."""
+        if self._is_agent:
+            return "Prometheus agent: targets and login, but no alerts; reload"
+        return "Prometheus: targets, login and alerts; reload"
+
+    def is_ours(self, deployment: str) -> bool:
+        """Whether it has the files of this cluster. The service need not run."""
+        return self._service.read(self._folder / "deployment") == deployment
 
     def password(self, deployment: str) -> str:
         """The password with which it scrapes this cluster, or an empty string."""
-        return self._read(self._folder / "password") if self._read(self._folder / "deployment") == deployment else ""
+        return self._service.read(self._folder / "password") if self.is_ours(deployment) else ""
 
     def compare(self, update: Update) -> None:
         """Set `is_due`."""
-        name = self.name
-        names = ["ca.pem", "password", "targets.yml", *(f"rules/{each}" for each in packaged.rules())]
+        if not self._service.is_running:
+            raise HostError(
+                f"{self.name}: no service prometheus runs there: install and start the distribution's package"
+            )
+        deployment = update.cluster.deployment
+        if self._service.read(self._folder / "deployment") not in ("", deployment):
+            raise HostError(
+                f"{self.name}: {self._folder} belongs to another cluster: delete it, or add this one by hand"
+            )
+        names = ["ca.pem", "password", "targets.yml", *([] if self._is_agent else self._rules)]
         files = {each: update.content(f"prometheus/{each}") for each in names}
-        files["deployment"] = f"{update.cluster.deployment}\n".encode()
-        if self._read(self._folder / "deployment") not in ("", update.cluster.deployment):
-            raise HostError(f"{name}: {self._folder} belongs to another cluster: delete it, or add this one by hand")
+        self._targets = _addresses_in(files["targets.yml"])
+        self._session.put({**files, "deployment": f"{deployment}\n".encode()}, "new")
+        before = self._text()
+        self.is_due = self._with_cluster(before) != before or bool(self._failure_of(_IS_CURRENT, *self._unwanted))
 
-        before = self._read(self._config) + "\n"
+    def install(self) -> str:
+        """Return a line that says what Prometheus does now."""
+        text = self._with_cluster(self._text())  # the operator may have edited it since `compare`
+        self._run(_SAVE)
         try:
-            self._text = with_cluster(before, str(self._folder))
+            if failure := self._failure_of(_INSTALL_FOLDER, *self._unwanted) or self._install_config(text):
+                raise RefusedError(f"its new files are refused:\n{failure}")
+            self._service.await_scrapes(self._targets, self._service.reload())
+        except RefusedError as error:
+            self._run(_PUT_BACK)
+            raise HostError(f"{self.name}: Prometheus {self._reload_previous()}, because {error}") from error
+        except UncheckedError as error:
+            said = f"has its new files, but its reload and its targets could not be checked ({error})"
+        else:
+            alerts = "" if self._is_agent else ", and has the alerts"
+            said = f"scrapes {counted(len(self._targets), 'node')}{alerts}"
+        self._run(_KEEP)
+        if self._is_agent:
+            said += "; an agent evaluates no alerts, so give prometheus/rules to the server that it writes to"
+        return f"{self.name}: Prometheus {said}"
+
+    def forget(self, deployment: str) -> str:
+        """Take this cluster's password, job and rules away, and return a line that says what has happened."""
+        if not self.is_ours(deployment):
+            return f"{self.name}: Prometheus has nothing of this cluster"
+        # This comes first and is never undone: the password must go even if the configuration cannot be edited.
+        self._run(_DISARM, *self._rules)
+        left = self._remove_from_config()
+        said = f"{self.name}: Prometheus has lost the password, the targets and the alerts of this cluster"
+        try:
+            if self._service.is_running:
+                self._service.reload()
+        except RefusedError as error:
+            return f"{said}, but keeps the alerts in memory, because {error}"
+        except UncheckedError as error:
+            said += f", but its reload could not be checked ({error})"
+        if left:
+            return f"{said}; remove {self._folder} and its entries in {self._config} by hand: {left}"
+        self._run(_DELETE)
+        return said
+
+    def _remove_from_config(self) -> str:
+        """Return why the configuration still needs the folder, or an empty string."""
+        try:
+            text = without_cluster(self._text(), str(self._folder))
         except ValueError as error:
-            raise HostError(f"{name}: {self._config}: {error}") from error
-        self._session.put(files, "new")
-        compare = 'cd new && for name in $(find . -type f); do cmp -s "$name" "$0/$name" || exit 1; done'
-        self.is_due = self._text != before or self._session.run("sh", "-c", compare, self._folder).code != 0
+            return str(error)
+        self._run(_SAVE)
+        failure = self._install_config(text)
+        self._run(_KEEP)
+        is_used = re.search(r"raftkafka/(ca\.pem|password|targets\.yml)", text)
+        return failure or ("another entry uses the folder" if is_used else "")
 
-    def install(self) -> None:
-        self._session.put({"prometheus.yml": self._text.encode()})
-        self._session.output("sh", "-c", _INSTALL, "sh", self._config, self._folder, self._group)
+    def _reload_previous(self) -> str:
+        try:
+            with suppress(UncheckedError):
+                self._service.reload()
+        except RefusedError:
+            return "has its previous files again, which it cannot reload either. The change was undone"
+        return "is as it was before"
 
-    def _service(self) -> tuple[PurePosixPath, str]:
-        """The running service's configuration file, and the id of its group."""
-        process = self._session.run("systemctl", "show", "--value", "--property", "MainPID", _UNIT).out
-        if process in ("", "0"):
-            raise HostError(f"{self.name}: no service {_UNIT} runs there: install and start the distribution's package")
-        option = _CONFIG_OPTION.search(self._read(f"/proc/{process}/cmdline"))
-        [group] = re.findall(r"^Gid:\s+(\d+)", self._read(f"/proc/{process}/status"), re.MULTILINE)
-        path = f"/proc/{process}/cwd/{option[1]}" if option and not option[1].startswith("/") else None
-        if path is not None:
-            return PurePosixPath(self._session.output("realpath", path)), group
-        return PurePosixPath(option[1] if option else _USUAL_FILE), group
+    def _text(self) -> str:
+        return self._service.read(self._config) + "\n"
 
-    def _read(self, path: object) -> str:
-        return self._session.run("cat", path).out
+    def _with_cluster(self, text: str) -> str:
+        try:
+            return with_cluster(text, str(self._folder), has_rules=not self._is_agent)
+        except ValueError as error:
+            raise HostError(f"{self.name}: {self._config}: {error}") from error
 
+    def _install_config(self, text: str) -> str:
+        self._session.put({"prometheus.yml": text.encode()})
+        return self._failure_of(_INSTALL_CONFIG)
 
-def with_cluster(text: str, folder: str) -> str:
-    """A configuration with the cluster's job and rules. Its comments and layout stay. Raises ValueError."""
-    job = {
-        "job_name": JOB,
-        "scheme": "https",
-        "scrape_interval": "15s",
-        "scrape_timeout": "10s",
-        "tls_config": {"ca_file": f"{folder}/ca.pem"},
-        "basic_auth": {"username": PROMETHEUS, "password_file": f"{folder}/password"},
-        "file_sd_configs": [{"files": [f"{folder}/targets.yml"]}],
-    }
-    before = _parsed(text)
-    if not before:
-        raise ValueError("is empty, or cannot be read")
-    ours = [each for each in before.get("scrape_configs") or () if each.get("job_name") == JOB]
-    if ours and ours[0].get("file_sd_configs") != job["file_sd_configs"]:
-        raise ValueError(f"has a job {JOB} that rk deploy has not written: remove it and its rule files")
-    rules = f"{folder}/rules/*.yml"
-    if rules not in (before.get("rule_files") or ()):
-        text = _with_entry(text, "rule_files", rules)
-    return text if ours else _with_entry(text, "scrape_configs", job)
+    def _failure_of(self, script: str, *names: str) -> str:
+        """The whole output of a script that fails, or an empty string. `names` are files of the folder."""
+        arguments = self._config, self._folder, self._group, "yes" * self._is_agent, *names
+        done = self._session.run("sh", "-c", _HEAD + script, "sh", *arguments)
+        return (done.out.strip() or f"exit code {done.code}") if done.code else ""
+
+    def _run(self, script: str, *names: str) -> None:
+        if failure := self._failure_of(script, *names):
+            raise HostError(f"{self.name}: {failure}")
 
 
-def _with_entry(text: str, key: str, entry: object) -> str:
-    """Insert the first entry of a list at the top level."""
-    before, lines = _parsed(text), yaml.safe_dump([entry], sort_keys=False).splitlines()
-    heading = re.search(rf"^{key}:[ \t]*(\[\s*\])?[ \t]*(#.*)?\r?\n", text, re.MULTILINE)
-    head, rest = (text[: heading.start()], text[heading.end() :]) if heading else (text, "")
-    first = re.match(r"(?:[ \t]*(?:#.*)?\r?\n)*( *)- ", rest)
-    indent = first[1] if first else "  "
-    changed = "".join([head, f"{key}:\n", *(f"{indent}{line}\n" for line in lines), rest])
-    if (heading is None and key in before) or _parsed(changed) != {**before, key: [entry, *(before.get(key) or ())]}:
-        raise ValueError(f"{key} is not a list with one entry on each line, so it cannot be extended")
-    return changed
-
-
-def _parsed(text: str) -> dict[str, Any]:
+def _addresses_in(targets: bytes) -> list[str]:
     try:
-        found = yaml.safe_load(text)
-    except yaml.YAMLError:
-        return {}
-    return found if isinstance(found, dict) else {}
+        return [str(address) for group in yaml.safe_load(targets) for address in group["targets"]]
+    except (yaml.YAMLError, KeyError, TypeError) as error:
+        raise HostError("prometheus/targets.yml is not a list of groups with targets") from error
