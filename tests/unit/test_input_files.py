@@ -68,7 +68,7 @@ def test_no_other_module_reads_a_whole_file():
 
 
 def test_the_manual_states_each_limit():
-    table = (ROOT / "docs/reference/cli.md").read_text(encoding="utf-8").partition("### Limits of input files")[2]
+    table = (ROOT / "docs/reference/cli.md").read_text(encoding="utf-8").partition("## Limits of input files")[2]
     table = table.partition("\n## ")[0]
     sizes = [each.size for each in vars(_input_files).values() if isinstance(each, Limit)]
     counts = [_input_files.VALUES_MAX, properties.LINES_MAX, properties.SETTINGS_MAX]

@@ -36,12 +36,8 @@ These keys have no effect in any form. The node says so when it starts:
 """
 
 _REST: Final = """
-A misspelt security key stops the start. A key that no listener reads, such as a keystore without a TLS listener, gets a message. If its prefix is wrong, it
-stops the start where it would change a listener and one of these applies:
-
-- The prefix has capitals, or nearly matches the name of a listener or mechanism.
-- The key restricts access, as `ssl.client.auth` does, and Kafka would not read it: its listener is neither on this node nor in
-  `listener.security.protocol.map`, or the key does not take that prefix.
+A misspelt security key stops the start. So does a wrong prefix that nearly matches a listener or mechanism, or that would drop a restriction such as
+`ssl.client.auth`. Any other key that no listener reads gets a message.
 
 ### JAAS
 
@@ -53,14 +49,9 @@ Each enabled mechanism takes its login module from the first of these:
 
 Name the file with `KAFKA_OPTS=-Djava.security.auth.login.config=PATH`. Unlike in Kafka, a mechanism needs no module.
 
-| module | options that apply | options without effect |
-|---|---|---|
-| `PlainLoginModule` | `user_alice="password"` defines a `PLAIN` user | `username`, `password` |
-| `ScramLoginModule` | | `username`, `password`, `tokenauth`, `user_*` |
-| `OAuthBearerLoginModule` | `ssl.*`, for the connection to the token issuer | `clientId`, `clientSecret`, `scope`, `extension_*`, `unsecuredLogin*` |
-| `Krb5LoginModule` | | all |
-
-`serviceName` and `debug` have no effect either. Any other module or option stops the start.
+In `PlainLoginModule`, `user_alice="password"` defines a `PLAIN` user. In `OAuthBearerLoginModule`, the `ssl.*` options apply to the connection to the token issuer.
+Options for a node's own login, such as `username`, `password` and `clientId`, have no effect. Nor do the options of `ScramLoginModule` and `Krb5LoginModule`.
+An unknown module or option stops the start.
 
 ### Secrets outside the file
 

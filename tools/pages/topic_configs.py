@@ -11,11 +11,8 @@ from raftkafka.settings.topics.declaration import TopicConfig
 _INTRODUCTION: Final = """
 ## Topic configs
 
-Set a config with `rk topic create orders --config retention.ms=86400000`, or change it later with
-[`rk config set retention.ms=3600000 --topic orders`](cli.md#configs-and-quotas).
-
-A topic that does not set a config gets the value of the [broker key](#keys), or else the default. Unknown names are refused. *No limit* is the value
-9223372036854775807.
+Set a config with `rk topic create --config`, or later with [`rk config set`](commands.md#rk-config-set). A topic that does not set it gets the value of the
+[broker key](#keys), or else the default. *No limit* is the value 9223372036854775807.
 
 | config | default | broker key | meaning |
 |---|---|---|---|
@@ -25,7 +22,7 @@ _RULES: Final = """
 - Retention deletes whole segments, and only if `cleanup.policy` includes `delete`. A segment expires when its newest record is older than `retention.ms`.
 - `retention.share.groups` [holds back retention](../operations/health.md#backlogs), and excludes compaction. A group in it begins at the earliest offset. In a
   group's id, write `%25` for `%`, `%2C` for a comma and `%20` for a space.
-- `share.keys.enable` and `share.delivery.rate` [restrict deliveries](share-consumer.md#keys-and-rates). They, `retention.share.groups` and `tasks.application` need
+- `share.keys.enable` and `share.delivery.rate` [restrict deliveries](../guides/share-groups.md). They, `retention.share.groups` and `tasks.application` need
   feature level 18, and are listed only if they are set.
 - `segment.ms` is compared with the timestamps of a segment's records when a batch arrives. Compaction never touches the active segment.
 - `flush.messages` and `flush.ms` [add fsyncs](../operations/durability.md#fsyncs-of-one-topic) to those of `log.flush.policy`. If the file sets

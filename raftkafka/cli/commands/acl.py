@@ -200,6 +200,10 @@ def remove(
     A name matches the entries for exactly that name. With --prefixed, it matches those for exactly that prefix.
     Without --literal or --prefixed, the command fails if an entry for that prefix still allows access.
     With --user, a denial stays if a user would gain access without it, unless --deny or --all is given.
+
+    Without --user, the command removes nothing if entries of both kinds match and a denial restricts an entry that
+    stays. Choose with --allow, --deny or --all. With allow.everyone.if.no.acl.found=true, removing a resource's last
+    entry opens it to all users, so deny the user access first.
     """
     from raftkafka.model.rights import AclOperation, AclPermission, PatternType
     from raftkafka.operations.acl_removal import left_without_acls, needed_denials, sparing

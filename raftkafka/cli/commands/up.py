@@ -85,7 +85,13 @@ def up(
 ) -> int:
     """Run a cluster on loopback until Ctrl-C, a process per node.
 
-    A node that exits is started again. With more --nodes than before, the cluster grows and keeps its topics.
+    A node that exits is started again after 1 to 30 seconds, and all nodes stop when this command ends. With more
+    --nodes than before, the cluster grows and keeps its topics. It cannot shrink.
+
+    Node N writes its output to node-N.log in the data directory. To change a setting, edit node-N.properties and
+    restart. Your lines are kept, and a new node starts with those of node 1. The id, listeners, voters, log.dirs and
+    the settings of --secure cannot be edited. To keep a node's data on another disk, move the directory node-N while
+    it is stopped, and leave a symbolic link.
     """
     from raftkafka.model.errors import StartupError
     from raftkafka.operations.capture.file import read_capture

@@ -31,6 +31,9 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
     TOPIC-PARTITION is a name such as orders-0. Shows up to eight recent leader and ISR changes with their causes. If an
     open transaction blocks consumers, also shows when it times out and how to abort it. For a tiered
     partition, also shows what fails in the object store. For an offline replica, shows the damage and what helps.
+
+    Offline replicas need DESCRIBE on the cluster. The history survives restarts. A cluster with over 10,000
+    partitions keeps only the last two changes of each.
     """
     topic, number = topic_partition(name, "TOPIC-PARTITION")
     import asyncio
@@ -114,6 +117,8 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
     protocol, also shows which member has not released which partition, which member waits for it, and until when. For a
     share group, shows why records wait: members, locks, back-offs, limits, dead letters and open transactions. For
     other groups, explains the lag of each partition, and watches the commits of its member for up to 6 seconds.
+
+    It explains the lag of at most 50 partitions. docs/reference/cli-json.md lists the causes.
     """
     from raftkafka.cli.commands.group.history import group_document, group_sentences
     from raftkafka.cli.commands.group.lag_causes import Lag

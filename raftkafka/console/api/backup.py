@@ -43,6 +43,7 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/backup", "The settings and the age of the backup")
 async def get_backup(call: Call[NoQuery, None]) -> BackupState:
+    """Needs DESCRIBE on the cluster."""
     admin = await call.context.admin()
     found = await admin.describe_backup()
     return BackupState(
@@ -57,6 +58,7 @@ async def get_backup(call: Call[NoQuery, None]) -> BackupState:
 
 @ROUTES.add("GET", "/backup/points", "The restore points of this cluster, read from the object store")
 async def list_restore_points(call: Call[NoQuery, None]) -> RestorePoints:
+    """Needs ALTER on the cluster. Each request reads the object store, so poll `/backup` instead."""
     admin = await call.context.admin()
     try:
         backups = await admin.list_backups(BackupSource(cluster=call.context.node.cluster_id()))

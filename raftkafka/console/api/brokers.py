@@ -51,6 +51,7 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/brokers/{broker}", "One broker with its log directories and configs")
 async def get_broker(call: Call[NoQuery, None]) -> BrokerDescription:
+    """Needs DESCRIBE on the cluster."""
     context, node_id = call.context, NodeId(call.path["broker"])
     figures = await in_slices(context.broker.view.cluster)
     if all(each.node_id != node_id for each in figures.brokers):

@@ -80,6 +80,13 @@ ROUTES: Final = Routes()
     "GET", "/topics/{topic}/messages", "Read and search messages; one request scans at most 10,000 messages or 20 MB"
 )
 async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
+    """Needs READ on the topic. Partitions are merged by timestamp, and each stays in log order. A response may have
+    fewer matches than `limit`, so continue at `next` until `end_reached` is true. docs/guides/console.md explains
+    the filters.
+
+    The list has the first 64 KiB of each key, value and header, and up to 100 headers or 256 KiB of them. A part
+    above 16 MiB is not decoded. A batch that decompresses to more than 64 MiB causes the status 413.
+    """
     return await _page(call.context, call.path["topic"], call.query)
 
 

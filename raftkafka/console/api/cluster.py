@@ -134,6 +134,9 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/cluster", "Brokers, Raft state and cluster-wide counts")
 async def get_cluster(call: Call[ClusterQuery, None]) -> Cluster:
+    """Needs DESCRIBE on the cluster. The first request starts the measurement of the write rates. The node then
+    samples them every five seconds, or less often above 5,000 partitions, until 30 seconds after the last request.
+    """
     context = call.context
     figures = await in_slices(context.broker.view.cluster)
     described = or_none(asyncio.wait_for((await context.admin()).describe_backup(), GLANCE_S))

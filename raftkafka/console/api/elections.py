@@ -123,6 +123,7 @@ async def plan_elections(call: Call[NoQuery, ElectionQuery]) -> ElectionPlan:
 
 @ROUTES.add("POST", "/elections/preferred", "Elect the first replica of each partition as its leader, if it is in sync")
 async def elect_preferred(call: Call[NoQuery, Elect]) -> Elections:
+    """Needs ALTER on the cluster."""
     context = call.context
     named = await _chosen(context, call.body)
     context.broker.view.demand(AclOperation.ALTER, api="ELECT_LEADERS")  # also if nothing matches

@@ -25,6 +25,7 @@ ROUTES: Final = Routes()
     answer=EventStream,
 )
 async def get_events(call: Call[NoQuery, None]) -> ASGIApp:
+    """The `stats` events need DESCRIBE on the cluster."""
     context = call.context
 
     async def events() -> AsyncIterator[Event | None]:

@@ -136,6 +136,7 @@ async def get_group(call: Call[NoQuery, None]) -> Group:
 
 @ROUTES.add("GET", "/groups/{group}/lag", "A group's lag over time")
 async def get_group_lag(call: Call[LagQuery, None]) -> Lag:
+    """The node samples the first 50 groups, and the last 200 whose lag was requested."""
     await call.context.broker.admit_to_group(call.path["group"])
     return Lag(samples=tuple(await call.context.lag.of(call.path["group"], call.query.since_ms)))
 

@@ -94,6 +94,7 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/jobs", "The dead and unfinished jobs of a queue")
 async def get_jobs(call: Call[JobsQuery, None]) -> Jobs:
+    """Returns the first jobs of each state. With `state` or `search`, it returns a page of one list."""
     context, query, admin = call.context, call.query, await call.context.admin()
     queues = tuple([each.removeprefix(QUEUE_PREFIX) for each in await queue_topics(admin)])
     if not (queue := query.queue or next(iter(queues), "")):
@@ -128,6 +129,7 @@ async def get_job(call: Call[JobName, None]) -> Job:
 
 @ROUTES.add("POST", "/jobs/retry", "Give a dead job to its group again")
 async def retry_job(call: Call[NoQuery, SeenJob]) -> None:
+    """The status is 400 unless the job is dead."""
     async with call.context.workload.whole_reads:
         await dead_jobs.retry(await _as_seen(call.context, call.body))
 

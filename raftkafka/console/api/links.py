@@ -102,24 +102,28 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/links", "Links to other clusters, with their state and lag")
 async def list_links(call: Call[NoQuery, None]) -> Links:
+    """Needs DESCRIBE on the cluster."""
     found = await (await call.context.admin()).describe_links()
     return await in_slices(lambda: Links(links=tuple(map(summary, found))))
 
 
 @ROUTES.add("GET", "/links/{link}", "One link with the state, lag and problem of each topic")
 async def get_link(call: Call[LinkQuery, None]) -> LinkDescription:
+    """Needs DESCRIBE on the cluster."""
     [found] = await (await call.context.admin()).describe_links(call.path["link"])
     return await in_slices(description, found, call.query)
 
 
 @ROUTES.add("POST", "/links/{link}/pause", "Stop copying until the link is resumed")
 async def pause_link(call: Call[NoQuery, ShownLink]) -> None:
+    """Needs ALTER on the cluster."""
     await _check(call, LinkState.PAUSED)
     await (await call.context.admin()).pause_link(call.path["link"])
 
 
 @ROUTES.add("POST", "/links/{link}/resume", "Continue to copy, and give stopped topics another try")
 async def resume_link(call: Call[NoQuery, ShownLink]) -> None:
+    """Needs ALTER on the cluster."""
     await _check(call, LinkState.ACTIVE)
     await (await call.context.admin()).resume_link(call.path["link"])
 

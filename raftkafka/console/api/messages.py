@@ -98,6 +98,7 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/topics/{topic}/partitions/{partition}/messages/{offset}", "One whole message", answer=Message)
 async def get_message(call: Call[NoQuery, None]) -> Response:
+    """Needs READ on the topic. A node reads four whole messages at once, and further requests wait."""
     context = call.context
     with ExitStack() as download:
         await context.workload.whole_reads.acquire()
@@ -119,7 +120,9 @@ async def get_message(call: Call[NoQuery, None]) -> Response:
     status=HTTPStatus.CREATED,
 )
 async def resend_message(call: Call[NoQuery, Copy]) -> Written:
-    """The node makes the copy, because the browser has only the start of a large message."""
+    """Needs READ on the topic, and WRITE on the target. The node makes the copy, because a list has only the start
+    of a large message. Only `rk` can copy a message with over 100,000 headers.
+    """
     context, to = call.context, call.body
     await context.broker.topic(to.topic)
     if to.partition is not None:
@@ -171,6 +174,11 @@ async def _reading(call: Call[Any, Any]) -> AsyncIterator[tuple[MarkingConsumer,
     answer=EventStream,
 )
 async def follow_messages(call: Call[FollowQuery, None]) -> ASGIApp:
+    """The stream has what is written after the response begins, also in added partitions. `undecoded` counts records
+    that may match but cannot be decoded. `decided` gives the outcome of an open transaction's message.
+    `without_leader` lists the partitions that cannot be read. If the caller loses READ on the topic, the stream ends
+    with `refused`.
+    """
     context = call.context
     wanted = filter_of(call.query)
     topic = await readable_topic(context, call.path["topic"])
@@ -185,6 +193,10 @@ async def follow_messages(call: Call[FollowQuery, None]) -> ASGIApp:
 
 @ROUTES.add("POST", "/topics/{topic}/messages", "Produce one message", status=HTTPStatus.CREATED)
 async def produce_message(call: Call[NoQuery, NewMessage]) -> Written:
+    """Needs WRITE on the topic. With `key_schema` or `value_schema`, that part is encoded as by `rk produce
+    --subject`. This needs READ on the subject and on those that it refers to. JSON that does not fit gets 400 with
+    `INVALID_RECORD`.
+    """
     context, new = call.context, call.body
     topic = call.path["topic"]
     await context.broker.topic(topic)

@@ -59,6 +59,7 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/quotas", "List the client quotas")
 async def list_quotas(call: Call[QuotasQuery, None]) -> Quotas:
+    """Needs DESCRIBE_CONFIGS on the cluster."""
     admin, query = await call.context.admin(), call.query
     described = await admin.describe_client_quotas()
 

@@ -125,6 +125,7 @@ async def plan_reassignment(call: Call[NoQuery, PlanRequest]) -> Plan:
 
 @ROUTES.add("GET", "/reassignments", "The moves that are under way; `search` looks in TOPIC-PARTITION")
 async def list_reassignments(call: Call[MovingQuery, None]) -> Moving:
+    """Needs DESCRIBE on the cluster."""
     context, query = call.context, call.query
     keys = [TopicPartition(*each) for each in context.broker.view.moving()]
     if query.search:
@@ -137,6 +138,12 @@ async def list_reassignments(call: Call[MovingQuery, None]) -> Moving:
 
 @ROUTES.add("POST", "/reassignments", "Begin to move partitions", status=HTTPStatus.ACCEPTED)
 async def start_reassignment(call: Call[NoQuery, Start]) -> Started:
+    """Needs ALTER on the cluster. If the controller refuses some moves, the others begin.
+
+    A throttle needs ALTER_CONFIGS on the cluster and on the topics. This node removes it when the moves end. If the
+    node stops first, or the caller loses these permissions, the throttle stays until `DELETE
+    /reassignments/throttle`.
+    """
     context, wanted = call.context, call.body
     named = {each.key for each in wanted.assignments}
     on_the_way = await targets_of_moves(context, lambda key: key in named)
@@ -165,6 +172,7 @@ async def start_reassignment(call: Call[NoQuery, Start]) -> Started:
 
 @ROUTES.add("DELETE", "/reassignments", "Cancel running moves")
 async def cancel_reassignments(call: Call[NoQuery, Cancel]) -> Cancelled:
+    """Needs ALTER on the cluster."""
     context, wanted = call.context, call.body.partitions
     named = None if wanted is None else list(await existing(context, wanted))
     moving = await (await context.admin()).list_partition_reassignments(named)
@@ -187,6 +195,9 @@ async def cancel_reassignments(call: Call[NoQuery, Cancel]) -> Cancelled:
 
 @ROUTES.add("DELETE", "/reassignments/throttle", "Remove all replication throttles from brokers and topics")
 async def remove_throttle(call: Call[NoQuery, Nothing]) -> None:
+    """Needs ALTER_CONFIGS on the cluster and on the throttled topics. It skips topics whose configs the caller may
+    not see.
+    """
     throttle = call.context.throttle
     await throttle.clear()
 

@@ -109,6 +109,7 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/rights", "List access control entries")
 async def list_rights(call: Call[RightsQuery, None]) -> Rights:
+    """Needs DESCRIBE on the cluster."""
     if not call.context.node.has_acls:
         return Rights(enabled=False, total=0, rights=())
     admin, query = await call.context.admin(), call.query
@@ -124,6 +125,7 @@ async def list_rights(call: Call[RightsQuery, None]) -> Rights:
 
 @ROUTES.add("POST", "/rights", "Add an entry that allows or denies an operation")
 async def add_right(call: Call[NoQuery, Right]) -> None:
+    """Needs ALTER on the cluster."""
     admin = await call.context.admin()
     acl = AclBinding(**_numbers(call.body))
     await admin.create_acls([acl])
@@ -132,6 +134,7 @@ async def add_right(call: Call[NoQuery, Right]) -> None:
 
 @ROUTES.add("DELETE", "/rights", "Delete exactly this entry")
 async def remove_right(call: Call[NoQuery, Right]) -> None:
+    """Needs ALTER on the cluster."""
     admin = await call.context.admin()
     if not await admin.delete_acls([AclFilter(**_numbers(call.body))]):
         raise refused_by(ErrorCode.RESOURCE_NOT_FOUND, "there is no such ACL")
@@ -144,6 +147,7 @@ async def remove_right(call: Call[NoQuery, Right]) -> None:
 
 @ROUTES.add("GET", "/users", "List users that have a password")
 async def list_users(call: Call[UsersQuery, None]) -> Users:
+    """Needs DESCRIBE on the cluster."""
     admin, query = await call.context.admin(), call.query
     users = await admin.describe_user_scram_credentials()
 
@@ -156,6 +160,7 @@ async def list_users(call: Call[UsersQuery, None]) -> Users:
 
 @ROUTES.add("GET", "/users/{user}", "What a user name has, with or without a password")
 async def get_user(call: Call[NoQuery, None]) -> UserDetails:
+    """Needs DESCRIBE on the cluster."""
     admin, name = await call.context.admin(), call.path["user"]
     (described,) = await admin.describe_user_scram_credentials([name])
     access = await access_of(admin, name)
@@ -176,12 +181,14 @@ def _user(described: DescribedUser) -> User:
 
 @ROUTES.add("POST", "/users", "Create a user or change a user's password")
 async def set_password(call: Call[NoQuery, Password]) -> None:
+    """Needs ALTER on the cluster."""
     admin = await call.context.admin()
     await admin.set_password(call.body.name, call.body.password)
 
 
 @ROUTES.add("DELETE", "/users/{user}", "Delete a user's password")
 async def delete_user(call: Call[NoQuery, DeleteUser]) -> None:
+    """Needs ALTER on the cluster."""
     admin, name, shown = await call.context.admin(), call.path["user"], call.body.rights
     acls = [] if shown is None else (await access_of(admin, name)).acls or []
     if shown is not None and await in_slices(lambda: {_told(each) for each in sliced(acls)} != set(shown)):

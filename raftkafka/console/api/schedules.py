@@ -111,6 +111,7 @@ async def get_schedules(call: Call[NoQuery, None]) -> Schedules:
 
 @ROUTES.add("GET", "/topics/{topic}/scheduled", "List or search the records that wait in a schedule, or for its target")
 async def list_scheduled(call: Call[ScheduledQuery, None]) -> ScheduledRecords:
+    """Needs DESCRIBE on each schedule. One request searches up to 20,000 records."""
     return await _list(call.context, call.path["topic"], call.query)
 
 
@@ -121,6 +122,9 @@ async def list_scheduled(call: Call[ScheduledQuery, None]) -> ScheduledRecords:
     status=HTTPStatus.NO_CONTENT,
 )
 async def cancel_scheduled(call: Call[NoQuery, ShownRecord]) -> None:
+    """Needs DELETE on the schedule. The path is the record's place in the schedule, and the status is 400 if no
+    record waits there.
+    """
     context, place = call.context, TopicPartition(call.path["topic"], call.path["partition"])
     await context.broker.partition(*place)
     try:

@@ -104,6 +104,9 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("POST", "/schemas", "Add a schema to a subject; a known schema keeps its version")
 async def register_schema(call: Call[NoQuery, NewSchema]) -> Registration:
+    """Needs WRITE on the subject, and READ on those that the schema refers to. An invalid schema gets 400, and an
+    incompatible one gets 409 with `INCOMPATIBLE_SCHEMA`.
+    """
     new = call.body
     references = [{"name": each.name, "subject": each.subject, "version": each.version} for each in new.references]
     request = {"schema": new.schema, "schemaType": new.format, "references": references}

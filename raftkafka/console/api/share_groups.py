@@ -144,6 +144,7 @@ async def get_records(call: Call[NoQuery, None]) -> UnfinishedRanges:
 
 @ROUTES.add("GET", "/groups/{group}/dead-letters", "A page of the dead letters of a share group")
 async def get_dead_letters(call: Call[LettersQuery, None]) -> Letters:
+    """Needs DESCRIBE on the group, and the permissions of `rk group dead-letters`."""
     if (topic := await _letters_topic(call.context, call.path["group"])) is None:
         return Letters(topic=None, topic_id=None, letters=(), next=None)
     return await letters_page(call.context, call.path["group"], topic, call.query)
@@ -151,6 +152,9 @@ async def get_dead_letters(call: Call[LettersQuery, None]) -> Letters:
 
 @ROUTES.add("POST", "/groups/{group}/dead-letters/send", "Send one dead letter back to its share group")
 async def send_dead_letter(call: Call[NoQuery, OneLetter]) -> SentLetter:
+    """Later redrives leave the letter out. Needs the permissions of a redrive, and CREATE, READ and WRITE on the
+    topic `__retry.GROUP.__sent-alone`.
+    """
     context, name, wanted = call.context, call.path["group"], call.body
     topic = await _seen_topic(context, name, wanted.topic_id)
     place = TopicPartition(topic.name, partition_of(topic, wanted.partition).partition)
@@ -167,6 +171,10 @@ async def send_dead_letter(call: Call[NoQuery, OneLetter]) -> SentLetter:
 
 @ROUTES.add("POST", "/groups/{group}/redrive", "Send dead letters back to their share group")
 async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
+    """Needs DESCRIBE on the group, and the permissions of `rk group redrive`. Repeat the request until `end_reached`
+    is true. Pass the first response's `topic_id`, and its `ends` as `until`, so that records that fail again are not
+    sent in circles. A request waits up to 15 seconds for another redrive of the group, and then gets 409.
+    """
     context, name, wanted = call.context, call.path["group"], call.body
     if wanted.after is not None and not wanted.dry_run:
         raise bad_request("body.after: only a dry run can leave out letters")

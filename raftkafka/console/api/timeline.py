@@ -135,6 +135,9 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/timeline", "The history of leaders and in-sync replicas")
 async def get_timeline(call: Call[TimelineQuery, None]) -> Timeline:
+    """Each partition keeps only its last few events. A node keeps its last 10,000 deletions of topics in memory, so
+    a restart may forget them.
+    """
     context, query = call.context, call.query
     partitions = await selected(context, query.topic, query.search)
     deletions = await in_slices(context.broker.view.deletions)

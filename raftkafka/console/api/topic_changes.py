@@ -203,7 +203,10 @@ async def grow_topic(call: Call[NoQuery, Grow]) -> None:
 
 @ROUTES.add("POST", "/topics/{topic}/purge", "Delete all records of a topic; its configs and offsets stay")
 async def purge_topic(call: Call[NoQuery, ConfirmTopic]) -> None:
-    """Needs DELETE on the topic, as DeleteRecords does."""
+    """Needs DELETE on the topic. The status is 400 for a mirrored topic, for an internal one other than a schedule,
+    and if `cleanup.policy` lacks `delete`. After a 503 or 504, some partitions may be empty already: repeat the
+    request.
+    """
     topic = await _confirmed_topic(call)
     admin = await call.context.admin()
     targets = {TopicPartition(topic.name, each.partition): TO_HIGH_WATERMARK for each in topic.partitions}

@@ -141,6 +141,7 @@ async def list_transactions(call: Call[TransactionsQuery, None]) -> Transactions
 
 @ROUTES.add("GET", "/transactions/hanging", "Open transactions that no coordinator knows; looks into every partition")
 async def find_hanging(call: Call[HangingQuery, None]) -> HangingTransactions:
+    """Needs READ on the topics, and DESCRIBE on each producer's transactional id. Mirrored topics are skipped."""
     context = call.context
     before_ms = call.query.written_before_ms
     if before_ms is None:
@@ -175,6 +176,7 @@ async def abort_transaction(call: Call[NoQuery, ShownTransaction]) -> None:
     "Abort the hanging transaction that is open from this offset on",
 )
 async def abort_in_partition(call: Call[NoQuery, ShownHanging]) -> None:
+    """Needs the permissions of `GET /transactions/hanging`, and ALTER or CLUSTER_ACTION on the cluster."""
     place = TopicPartition(call.path["topic"], call.path["partition"])
     await call.context.broker.partition(*place)
     await abort_hanging(await call.context.admin(), place, call.path["offset"], producer_id=call.body.producer_id)

@@ -94,6 +94,7 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/upkeep", "The controller's goals and their progress")
 async def get_upkeep(call: Call[NoQuery, None]) -> Goals:
+    """Needs DESCRIBE on the cluster."""
     found = await (await call.context.admin()).describe_upkeep()
     return Goals(
         automatic=found.automatic,
@@ -112,6 +113,7 @@ async def get_upkeep(call: Call[NoQuery, None]) -> Goals:
 
 @ROUTES.add("POST", "/upkeep/plan", "Plan a balance, a drain or a removal; nothing is changed")
 async def plan_upkeep(call: Call[NoQuery, Goal]) -> GoalPlan:
+    """Needs ALTER on the cluster."""
     return await _submit(call.context, call.body, validate_only=True)
 
 
@@ -119,6 +121,7 @@ async def plan_upkeep(call: Call[NoQuery, Goal]) -> GoalPlan:
     "POST", "/upkeep", "Make the controller balance the cluster, or drain or remove brokers", status=HTTPStatus.ACCEPTED
 )
 async def start_upkeep(call: Call[NoQuery, ConfirmedGoal]) -> GoalPlan:
+    """Needs ALTER on the cluster."""
     context, goal = call.context, call.body
     if goal.digest is not None and goal.digest != (await _submit(context, goal, validate_only=True)).digest:
         raise changed_meanwhile("the cluster has changed, and this goal now has another plan")
@@ -127,6 +130,7 @@ async def start_upkeep(call: Call[NoQuery, ConfirmedGoal]) -> GoalPlan:
 
 @ROUTES.add("DELETE", "/upkeep", "Cancel a balance, a drain or a removal; moves that have begun still finish")
 async def cancel_upkeep(call: Call[NoQuery, Withdrawal]) -> None:
+    """Needs ALTER on the cluster."""
     admin, action, brokers = await call.context.admin(), call.body.action, call.body.brokers
     if action is not None:
         _check_brokers(action, brokers)

@@ -1,4 +1,4 @@
-"""The rights that each route of the JSON API needs, from docs/reference/http.md, and the scene on which they are tried.
+"""The rights that each route of the JSON API needs, from docs/reference/http-routes.md, and the scene on which they are tried.
 
 A route needs the rights of the equivalent Kafka request, and DESCRIBE on each topic that it names.
 """

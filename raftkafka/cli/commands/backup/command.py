@@ -85,6 +85,9 @@ def backup() -> None:
 
     Nodes with backup.enable=true save restore points to their object store. The nodes also read a backup, so this
     machine needs no access to it.
+
+    `rk backup status` needs DESCRIBE on the cluster, and the other commands need ALTER. Following or cancelling a
+    restore needs both. A directory in --from must have the same path on every node.
     """
 
 
@@ -211,6 +214,9 @@ def restore(
     Records keep their offsets. A restore replaces only topics that have never had a record, and only reads the backup.
     The cluster carries it out, so it goes on after Ctrl-C. On a terminal, the command asks before it restores users
     and ACLs.
+
+    If the retention of a topic would soon delete restored records, the restore raises it. A time in the future is
+    refused.
     """
     from raftkafka.metadata.ignored_configs import remarks
     from raftkafka.model.api.configs import ResourceType

@@ -27,7 +27,12 @@ if TYPE_CHECKING:
     "--topic", "topics", metavar="TOPIC[:P,P]", multiple=True, help="May be repeated.  [default: the groups' topics]"
 )
 @click.option("--group", "groups", metavar="GROUP", multiple=True, help="Save its committed offsets. May be repeated.")
-@click.option("--last", metavar="N", type=click.IntRange(min=1), help="The last N records of each partition.")
+@click.option(
+    "--last",
+    metavar="N",
+    type=click.IntRange(min=1),
+    help="The last N records of each partition, or those before --to. Markers and aborted records do not count.",
+)
 @click.option("--from", "start", metavar="OFFSET|TIME", help="Start here; 'committed' starts at the groups' offsets.")
 @click.option("--to", "end", metavar="OFFSET|TIME", help="Stop before this offset or time.")
 @click.option(
@@ -55,6 +60,8 @@ def capture(
 
     The cluster is only read. `rk up --load FILE` and `rk_cluster(load=FILE)` serve the records at their original offsets. A TIME is
     2024-05-31T13:30:00 (UTC unless it has a zone), @MILLISECONDS since 1970, or an age such as 15m.
+
+    A plain number is an offset. An offset or time outside the log stands for its start or end.
     """
     from raftkafka.cli.commands.capture.arguments import bounds_of, groups_of, masked_parts, topics_of
     from raftkafka.operations.capture.saving import Selection

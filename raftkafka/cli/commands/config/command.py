@@ -117,6 +117,10 @@ def set_(
     --broker-logger, KEY is a logger and VALUE is TRACE, DEBUG, INFO, WARN, ERROR or FATAL.
 
     On a terminal, the command asks before a change that deletes records sooner, such as a shorter retention.
+
+    Changes need no restart, and never touch a node's file. Only the broker settings that
+    docs/reference/configuration.md marks as dynamic can be set. A log level lasts until its node restarts, and a
+    logger without one follows root.
     """
     from raftkafka.cli.commands.config.target import target_of
     from raftkafka.settings.files.hiding import HIDDEN

@@ -21,7 +21,12 @@ from raftkafka.operations.terminal.output import counted, say
 @click.option("--from-beginning", is_flag=True, help="Start at the earliest available record.")
 @click.option("--offset", metavar="N", type=click.IntRange(min=0), help="Start at this offset; needs --partition.")
 @click.option("--timestamp", "--since", type=Time(), help="Start at a time: 2h ago, ISO 8601 (UTC), or epoch ms.")
-@click.option("--last", metavar="N", type=click.IntRange(1, 10**9), help="Start with the last N records.")
+@click.option(
+    "--last",
+    metavar="N",
+    type=click.IntRange(1, 10**9),
+    help="Start with the last N records. Up to N of each partition are held in memory.",
+)
 @click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Only this partition; default: all.")
 @click.option("--group", metavar="GROUP", help="Join this consumer group and resume from its committed offsets.")
 @click.option("--max-messages", metavar="N", type=click.IntRange(min=1), help="Exit after this many records.")
@@ -43,7 +48,7 @@ from raftkafka.operations.terminal.output import counted, say
     "--template",
     metavar="TEXT",
     help="In place of --format: TEXT for each record, with {topic}, {partition}, {offset}, {timestamp}, {time}, {key}, {value} "
-    "and {headers} filled in; \\n is a line feed.",
+    "and {headers} filled in. The escapes are \\n, \\t, \\0, \\\\, {{ and }}. No newline is added.",
 )
 @click.option("--decode", is_flag=True, help="Print Avro and Protobuf as JSON, and mark aborted and open records.")
 @click.option(
@@ -69,6 +74,10 @@ def consume(
     By default, only new records are printed. `--last 10 --until-end` prints the newest ten and exits. With --group,
     reading resumes at the committed offsets, and --from-beginning applies only where there are none. Offsets of printed
     records are committed every 5 s and on exit.
+
+    Records are in order only within a partition. If an open transaction hides committed records, --until-end waits
+    for --timeout-ms and exits with 1. With --decode, the exit code is also 1 if the registry has failed or refused a
+    request. A batch may decompress to 64 MiB.
     """
     offset, timestamp, last, from_beginning = (
         given[name] for name in ("offset", "timestamp", "last", "from_beginning")

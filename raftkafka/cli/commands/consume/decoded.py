@@ -1,4 +1,4 @@
-"""The output of `rk consume --decode`, documented in docs/reference/cli.md."""
+"""The output of `rk consume --decode`, documented in docs/reference/cli-json.md."""
 
 from __future__ import annotations
 

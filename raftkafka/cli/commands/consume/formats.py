@@ -1,4 +1,4 @@
-"""The output formats of `rk consume`, documented in docs/reference/cli.md. Pure."""
+"""The output formats of `rk consume`, documented in docs/reference/cli-json.md and its --help. Pure."""
 
 from __future__ import annotations
 

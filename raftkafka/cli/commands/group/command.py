@@ -105,6 +105,9 @@ def describe(
     """Show the partitions, offsets and lag of groups.
 
     Without an argument, shows all groups.
+
+    In a share group, all records below the start offset are finished, and the lag counts the unfinished ones. With
+    --records, a range is acquired, available, in backoff, or archiving while it waits for its dead letter.
     """
     import asyncio
 
@@ -206,6 +209,9 @@ def remove_members(
     """Remove members without waiting for their timeouts.
 
     MEMBER is a member id or an instance id. Its partitions go to other members at once, so stop its process first.
+
+    A member that still runs joins again. Share groups are refused: a member's records are released when its
+    connection closes.
     """
     if everyone == bool(members):
         raise click.UsageError("name the members, or use --all")

@@ -28,6 +28,9 @@ def dead_letters(name: str, topic: str | None, limit: int, bootstrap_server: str
 
     Shows the letters that no redrive has sent back, the oldest of each partition first. TOPIC, PARTITION and OFFSET are
     those of the failed record.
+
+    It needs READ on the dead-letter topic, DESCRIBE on the group GROUP.redrive and, without --from, DESCRIBE_CONFIGS
+    on the group.
     """
     found = ask(bootstrap_server, timeout_ms, lambda admin: admin.list_dead_letters(name, topic=topic, limit=limit + 1))
     letters, is_truncated = found[:limit], len(found) > limit

@@ -24,6 +24,21 @@ def redrive(name: str, topic: str | None, dry_run: bool, bootstrap_server: str, 
 
     Produces each failed record to the group's retry topic, so that no other group gets it. Continues where the last
     run ended. Waits while another run is sending. Names each letter that cannot be sent back, and then exits with 1.
+
+    A run stops at the letters that were the last when it began. After a crash, the next run may repeat up to 200
+    records. A letter that cannot be sent back stays in its topic, and is not tried again. The share group
+    GROUP.redrive stores the progress: reset its offsets to send letters again.
+
+    \b
+    It needs these permissions:
+    GROUP                       DESCRIBE_CONFIGS, unless you pass --from
+    GROUP.redrive               READ
+    the dead-letter topic       READ
+    the topics of the records   DESCRIBE, and READ for letters without a copy
+    their retry topics          WRITE, and CREATE if one is missing
+    __retry.GROUP.__sent-alone  READ, once the console has sent back a single letter
+
+    A letter's headers choose what is read and written, so give no application WRITE on a dead-letter topic.
     """
     from raftkafka.operations.terminal.session import run, told_when_slow
 

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     "--from-file",
     metavar="FILE",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="Offsets from CSV: topic,partition,offset.",
+    help="Offsets from CSV: topic,partition,offset. A header and other separators are detected.",
 )
 @click.option("--share", is_flag=True, help="If the group does not exist, create it as a share group.")
 @click.option("--dry-run", is_flag=True, help="Only show what would be done (the default).")

@@ -33,7 +33,7 @@ _TOPICS_SHOWN: Final = 5
 
 
 class Cause(NamedTuple):
-    """`name` is for programs, and docs/reference/cli.md lists them. `partition` is None if the cause concerns the whole group."""
+    """`name` is for programs, and docs/reference/cli-json.md lists them. `partition` is None if the cause concerns the whole group."""
 
     name: str
     partition: TopicPartition | None

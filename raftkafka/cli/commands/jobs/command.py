@@ -62,7 +62,10 @@ def list_(
     timeout_ms: int,
     json: bool,
 ) -> None:
-    """List the first jobs that are dead or unfinished, with their tasks, arguments and errors."""
+    """List the first jobs that are dead or unfinished, with their tasks, arguments and errors.
+
+    It looks at up to 10,000 records of each partition.
+    """
     from raftkafka.cli.commands.jobs import report
     from raftkafka.client.jobs.listing import list_jobs
     from raftkafka.client.jobs.queue_view import QueueView, queue_topics

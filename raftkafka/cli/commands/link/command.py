@@ -35,6 +35,8 @@ def link() -> None:
 
     A link copies topics at the same offsets, with their configs, group offsets, ACLs and quotas. --bootstrap-server
     and --command-config name the cluster that follows; --from and --from-config name the source.
+
+    A pattern matches whole names. A command that contacts the source may take 30 seconds longer than --timeout-ms.
     """
 
 
@@ -46,6 +48,10 @@ def check(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **optio
     """Say what cannot move from a source, and change nothing.
 
     With only a NAME, it checks the source of that link. Exits with 1 if a finding would prevent the link.
+
+    If the link copies _schemas, the check parses its schemas for up to 13 seconds, and the next check continues with
+    the rest. A schema that does not parse here is copied and served, but rk and the console cannot decode its
+    records. The check reports up to 1,000 such schemas, and skips a registry of over 256 MiB.
     """
     source = Source(**options)
     settings, access = (None, None) if name and not source.is_given else source.of_new_link()
@@ -67,6 +73,10 @@ def create(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **opti
     """Check a source and start to follow it.
 
     The copied topics can be read, and refuse writes until they are promoted. The link never writes to the source.
+
+    The password, key and certificates of --from-config are sent to the controller, so connect to this cluster with
+    TLS. The nodes do not notice when the files change: use `rk link alter`. Without a truststore, each node trusts
+    the CAs of its system. The link refuses ssl.crl.location and a file: URL as the token endpoint.
     """
     settings, access = Source(**options).of_new_link()
     if settings.copies_acls and will_ask():
@@ -181,6 +191,10 @@ def promote(
     verifies the copy and takes the last group offsets. A promotion cannot be undone.
 
     With --force, it opens each topic whose replicas here allow it. If others remain, it names them and exits with 1.
+
+    MISSING then counts the offsets that the source is known to have had beyond the copy. The source may have taken
+    more after its last answer, so 0 does not prove that nothing is lost. After a timeout or Ctrl-C, repeat the
+    command.
     """
     promoting.promote(
         name,

@@ -63,6 +63,9 @@ def lint(
     error or, with --fix, if one remains.
 
     If a node's directories are on this machine, its stored ACLs are checked too. The node may be running.
+
+    Keystores and truststores on this machine are opened too. Run the command with the node's KAFKA_OPTS, so that it
+    finds the JAAS file.
     """
     from raftkafka.adapters.system.settings_files import lint_files
     from raftkafka.cli.commands.lint.acls import lint_acls

@@ -37,6 +37,9 @@ def dump(files: Sequence[str], deep: bool, offset: int | None, max_batches: int 
 
     FILE ends in .log, .index, .timeindex, .txnindex (aborted transactions) or .snapshot (producers). The format follows
     kafka-dump-log. The exit code is 1 if a batch or file is damaged.
+
+    For transactions, see endTxnMarker in a segment with --deep, and currentTxnFirstOffset in the newest snapshot.
+    The active segment gets its .txnindex only when it rolls or the node shuts down.
     """
     from raftkafka.operations.terminal.output import say
     from raftkafka.operations.text_formats.segments import Dump, told_gaps
@@ -54,13 +57,20 @@ def dump(files: Sequence[str], deep: bool, offset: int | None, max_batches: int 
 
 @log.command()
 @click.argument("paths", metavar="FILE|DIRECTORY...", nargs=-1, required=True)
-@click.option("--deep", is_flag=True, help="Read the records, too: that decompresses everything.")
+@click.option(
+    "--deep",
+    is_flag=True,
+    help="Read the records, too. Those that a producer sent in an unreadable form are named, but are not damage.",
+)
 @json_option
 def verify(paths: Sequence[str], deep: bool, json: bool) -> int:
     """Check the batches, offsets, checksums and indexes of segments.
 
     For a directory, checks every segment in it. Prints each problem with its location, and exits with code 1 if there
     is any. Bytes that a killed node has left only in its write journal are reported, but are not a problem.
+
+    If the node is running, the files may lack its last second of records, and the last batch may appear incomplete.
+    Name a linked partition by its path in the log directory, so that the command finds the journal.
     """
     from raftkafka.operations.offline.journal_gaps import journal_gaps
     from raftkafka.operations.terminal.output import as_json, line
@@ -112,6 +122,10 @@ def replay(directory: str) -> int:
 
     DIRECTORY is an entry of log.dirs, and its node must be stopped. A node does this itself when it starts. Run it, as
     the node's user, before you read, copy or move single partitions. The exit code is 1 if records may be missing.
+
+    Never delete the file write-journal: after a crash, it may hold the only copy of acknowledged records. If the
+    disk is full or a partition's folder is missing, the journal stays. From a damaged journal, the command restores
+    what it can.
     """
     import asyncio
 
@@ -171,6 +185,9 @@ def repair(
     if a log still needs a repair or a copy from another replica.
 
     If the partition has other replicas, the command asks the other nodes whether one of them was elected meanwhile.
+
+    A repair may leave a committed transaction incomplete, and give a key of a compacted topic an earlier value. It
+    needs memory and free space for twice the segment, and can be repeated after an interruption.
     """
     import asyncio
 
@@ -246,6 +263,10 @@ def adopt(properties: str, directories: Sequence[str], accept_deletion: bool) ->
     need the directories of __transaction_state in the same call. The copy is read back to compare offsets, counts and
     checksums. A damaged or incomplete log is refused, and the exit code is then 1. If the cleanup.policy, retention.ms
     or retention.bytes of a topic here would delete imported records, nothing is imported.
+
+    Create the topics first, and leave them empty. After an interruption, the node does not start until the command
+    has been run again. Producer ids are replaced with ids from 2^52 upward, and share groups are not imported.
+    ops/runbooks/move-offline.md has the procedure.
     """
     import asyncio
 

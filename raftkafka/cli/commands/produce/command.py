@@ -24,12 +24,20 @@ if TYPE_CHECKING:
 @click.argument("topic")
 @click.option("--file", type=click.Path(path_type=Path), help="Read this file instead of stdin.")
 @click.option("--format", type=click.Choice(("value", "json")), default="value", help="json: read `rk consume --json`.")
-@click.option("--text/--raw", default=None, help="Convert byte-order marks, CRLF and UTF-16, or keep them silently.")
+@click.option(
+    "--text/--raw",
+    default=None,
+    help="Convert byte-order marks, CRLF and UTF-16, or keep them silently. --subject and --format json imply --text.",
+)
 @click.option("--subject", metavar="SUBJECT", help="Values are JSON: encode them with this subject's schema.")
 @click.option("--key-subject", metavar="SUBJECT", help="The same for keys, with the subject's latest version.")
 @click.option("--schema-version", metavar="N", type=click.IntRange(min=1), help="Of --subject; default: the latest.")
 @click.option("--message", metavar="NAME", help="The Protobuf message of --subject; default: the first.")
-@click.option("--repartition", is_flag=True, help="With --format json: choose partitions by key, not as given.")
+@click.option(
+    "--repartition",
+    is_flag=True,
+    help="With --format json: choose partitions by key, as other producers of these keys do.",
+)
 @click.option("--accept-expiry", is_flag=True, help="With --format json: also write what retention will soon delete.")
 @click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Default: spread, or by key.")
 @click.option("--key-separator", help="The text before this separator is the record's key; \\t is a tab.")
@@ -86,6 +94,14 @@ def produce(
 
     The lines of one partition keep their order; the command ends when all are acknowledged. A topic that is missing is created where the brokers allow it.
     A record may be as large as the topic's max.message.bytes allows.
+
+    A line may have up to 64 MiB. With --acks 0 a refusal would go unnoticed, so the limit is then max.request.size,
+    by default 1 MiB. A bad line ends the command: all earlier lines are written, and no later one.
+
+    With --format json, records keep their keys, headers, timestamps and partitions. A partition that the topic lacks
+    is taken modulo the partition count. Aborted and open records are left out. The command refuses records that
+    exceed retention.bytes, or that retention.ms leaves less than an hour, or less than half of a shorter retention.
+    Without DESCRIBE_CONFIGS, it refuses records older than an hour. See docs/reference/cli-json.md for the format.
     """
     from raftkafka.cli.admin import admin_of
     from raftkafka.cli.command_config import tuned

@@ -35,6 +35,9 @@ def execute(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> N
     FILE ('-' for stdin) is JSON in the format of kafka-reassign-partitions:
     {"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,3]}]}. The first replica is the preferred
     leader. `rk reassign list` shows unfinished moves.
+
+    New replicas copy the whole log, so move a few partitions at a time. The old replicas are deleted once all new
+    ones are in sync.
     """
     targets = _targets(file)
 

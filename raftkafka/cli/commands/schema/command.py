@@ -74,7 +74,10 @@ def list_(subject: str | None, json: bool, **where: Any) -> None:
 @click.option("--id", "number", metavar="N", type=click.IntRange(min=0), help="The schema with this id.")
 @cluster_options
 def show(name: str | None, number: int | None, json: bool, **where: Any) -> None:
-    """Print a schema, by default the subject's latest version."""
+    """Print a schema, by default the subject's latest version.
+
+    VERSION is a number or latest. If a subject's own name ends like a version, as a/1 does, write a/1/latest.
+    """
     from json import dumps, loads
 
     if (name is None) == (number is None):
@@ -133,7 +136,10 @@ def check(subject: str, file: str, kind: str | None, reference: Sequence[str], j
 @yes_option
 @cluster_options
 def delete(name: str, permanent: bool, json: bool, **where: Any) -> None:
-    """Delete a subject or one version. Without --permanent, its records can still be decoded."""
+    """Delete a subject or one version. Without --permanent, its records can still be decoded.
+
+    If a subject's own name ends like a version, as a/1 does, write a/1/all.
+    """
     from raftkafka.schemas.errors import Code, RegistryError
 
     subject, version = split_version(name, "latest", "all")

@@ -53,6 +53,10 @@ def alter(
 
     For a replication factor, the command waits until the new replicas are in sync. They go on copying after Ctrl-C, and
     the command may be repeated. To change configs, use `rk config set`.
+
+    A change of the replication factor needs ALTER on the cluster and DESCRIBE_CONFIGS on the topic. It is refused if
+    too few brokers can take replicas, below min.insync.replicas, and while a partition has no leader or is moving to
+    another number of replicas. The topic's schedule keeps its replicas.
     """
     from raftkafka.model.api.partitions import NewPartitions
 

@@ -65,6 +65,8 @@ def create(
     """Create a topic.
 
     Its name has up to 249 characters: letters, digits, '.', '_' and '-'.
+
+    With --if-not-exists, a notice tells if the existing topic differs from the options.
     """
     from raftkafka.metadata.ignored_configs import remarks
     from raftkafka.metadata.late_uploads import upload_remarks
@@ -142,8 +144,17 @@ def list_(internal: bool, wide: bool, bootstrap_server: str, timeout_ms: int, js
 def describe(topics: Sequence[str], wide: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> int:
     """Show leaders, replicas, offsets, sizes and configs.
 
-    Without an argument, shows all topics. BYTES is the size on disk. Tiered topics get columns for the object store.
-    The exit code is 1 if a leader does not answer.
+    Without an argument, shows all topics. The exit code is 1 if a leader does not answer. A figure is - if its
+    broker does not answer, or without the permission: sizes need DESCRIBE on the cluster, and configs
+    DESCRIBE_CONFIGS on the topic.
+
+    \b
+    START         the first offset that is still in the log
+    END           the offset after the last replicated record; markers and gaps have offsets too
+    BYTES         the size of the largest replica on disk
+    LOCAL-START   in a tiered topic, the first offset on the leader's disk
+    REMOTE-BYTES  the size in the object store, with uploaded segments that are still on disk
+    TO-UPLOAD     the size of the closed segments that are not uploaded yet
     """
     import asyncio
 

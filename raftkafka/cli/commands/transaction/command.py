@@ -121,6 +121,9 @@ def abort(
 
     With TRANSACTIONAL-ID, its coordinator aborts it in all partitions and refuses the producer from then on. A hanging transaction, which no
     coordinator knows, is named by --partition and --start-offset: see rk transaction find-hanging.
+
+    Aborting by id needs WRITE on the id. Ending a hanging transaction needs ALTER on the cluster. After a timeout,
+    repeat the command with the same outcome, because the first attempt may have taken effect.
     """
     from raftkafka.client.admin import transaction_ending
     from raftkafka.client.types import TopicPartition
@@ -165,6 +168,8 @@ def commit(partition: str, start_offset: int, force: bool, bootstrap_server: str
     """Commit a hanging transaction in one partition.
 
     Use this if the producer's commit was acknowledged but did not reach the partition: see rk transaction find-hanging.
+
+    It needs ALTER on the cluster. After a timeout, repeat the command: the first attempt may have taken effect.
     """
     from raftkafka.client.admin.transaction_ending import commit_hanging
     from raftkafka.client.types import TopicPartition
@@ -197,6 +202,9 @@ def find_hanging(topics: Sequence[str], open_for: str, bootstrap_server: str, ti
 
     They block consumers with isolation.level=read_committed, and compaction, until they are ended. OUTCOME shows how
     the coordinator ended the producer's last transaction, if it still knows.
+
+    The command needs READ on the topics. It cannot judge a transaction without DESCRIBE on its id, and then exits
+    with 1.
     """
     from raftkafka.cli.commands.transaction import report
     from raftkafka.client.admin.leaderless import check_none

@@ -87,7 +87,7 @@ KNOWN: Final = (
     ),
     Known(
         "broker loggers",
-        "The [loggers](cli.md#log-levels) have raftkafka's names, such as `root` and `raftkafka.groups`.",
+        "The [loggers](commands.md#rk-config-set) have raftkafka's names, such as `root` and `raftkafka.groups`.",
         "Kafka's loggers are named after its classes.",
     ),
     Known(
@@ -164,7 +164,7 @@ KNOWN: Final = (
     Known(
         "UnregisterBroker",
         "A broker that holds replicas, or that is a running Raft voter, is refused with INVALID_REQUEST. "
-        "[`rk cluster remove`](cli.md#balance-drain-and-remove) removes such a broker.",
+        "[`rk cluster remove`](commands.md#rk-cluster-remove) removes such a broker.",
         "Kafka leaves the replicas assigned to a broker that no longer exists. Here every node is also part of Raft.",
     ),
     Known(
