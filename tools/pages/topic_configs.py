@@ -25,7 +25,7 @@ _RULES: Final = """
 - `share.keys.enable` and `share.delivery.rate` [restrict deliveries](../guides/share-groups.md). They, `retention.share.groups` and `tasks.application` need
   feature level 18, and are listed only if they are set.
 - `segment.ms` is compared with the timestamps of a segment's records when a batch arrives. Compaction never touches the active segment.
-- `flush.messages` and `flush.ms` [add fsyncs](../operations/durability.md#fsyncs-of-one-topic) to those of `log.flush.policy`. If the file sets
+- `flush.messages` and `flush.ms` [add fsyncs](../operations/durability.md#fsync-only-one-topic) to those of `log.flush.policy`. If the file sets
   `log.flush.interval.ms`, that is the default of `flush.ms`.
 - `local.*` and `remote.*` belong to [tiered storage](../operations/tiered-storage.md). Switching it off deletes the records that only the object store has.
 """

@@ -85,11 +85,15 @@ def _commands(group: click.Group, context: click.Context) -> Iterator[str]:
 def _command(command: click.Command, context: click.Context) -> Iterator[str]:
     usage = " ".join(command.collect_usage_pieces(context))
     yield f'.SS "{_escaped(context.command_path)} {_escaped(usage)}"'
-    paragraphs = (command.help or "").replace("\b", "").strip().split("\n\n")
+    paragraphs = (command.help or "").strip().split("\n\n")
     for number, paragraph in enumerate(paragraphs):
         if number:
             yield ".PP"
-        yield _escaped(" ".join(paragraph.split()))
+        if "\b" in paragraph:  # click's mark for lines that must not be wrapped
+            rows = paragraph.replace("\b", "").strip().splitlines()
+            yield "\n.br\n".join(rf"\f(CW{_escaped(row.strip())}\fR" for row in rows)
+        else:
+            yield _escaped(" ".join(paragraph.split()))
     for parameter in command.get_params(context):
         record = parameter.get_help_record(context)
         if record is not None and record[1] and "--help" not in parameter.opts:

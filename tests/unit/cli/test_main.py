@@ -126,6 +126,7 @@ def test_the_manual_page_names_every_command_and_option(capsys: pytest.CaptureFi
     for words in (".B -r, --replication-factor N", "rk topic create [OPTIONS] TOPIC", "RK_BOOTSTRAP_SERVER"):
         assert words in plain
     assert "--help" not in plain.partition(".SH EXIT STATUS")[0]
+    assert "\n.br\n\\f(CWBYTES  " in plain, "a table keeps its rows"
     assert "--with-parent" not in plain, "hidden options are not told"
     # Every line is an intended roff request or text: no text line starts with a dot by accident.
     requests = {line.split()[0] for line in text.splitlines() if line.startswith((".", "'"))}

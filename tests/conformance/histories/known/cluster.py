@@ -28,7 +28,7 @@ KNOWN: Final = (
     ),
     Known(
         "connection limits",
-        "The [limits](../operations/sizing.md#connections) have no form for one listener, and do not apply to the cluster "
+        "The [limits](../operations/sizing.md#too-many-connections) have no form for one listener, and do not apply to the cluster "
         "secret. A client above `max.connections` is closed, where Kafka lets it wait. One above the quota of its address "
         "waits up to 10 s, where Kafka closes it. An unknown broker config is refused, where Kafka stores it.",
         "Nodes and the operator must get in during a flood, so every connection is accepted. Limits for one listener, and "
@@ -134,7 +134,7 @@ KNOWN: Final = (
     Known(
         "changes of an internal topic",
         "Deleting `__consumer_offsets` or `__transaction_state`, adding partitions, and [configs that lose their "
-        "records](security.md#internal-topics) fail with POLICY_VIOLATION. Kafka allows them. Reassignments, elections, "
+        "records](permissions.md#internal-topics) fail with POLICY_VIOLATION. Kafka allows them. Reassignments, elections, "
         "throttles and other configs work as in Kafka.",
         "Groups would lose their offsets, and open transactions could not commit.",
     ),
@@ -151,13 +151,13 @@ KNOWN: Final = (
     ),
     Known(
         "the last administrator",
-        "A change of users, ACLs or quotas that [locks out the last administrator](security.md#the-last-administrator) "
+        "A change of users, ACLs or quotas that [locks out the last administrator](../operations/acls.md#the-last-administrator) "
         "fails with POLICY_VIOLATION. Kafka makes it.",
         "No client could undo the change.",
     ),
     Known(
         "look-alike users",
-        "A new password, ACL or quota for a [name that looks like another](security.md#names-of-users), such as one that "
+        "A new password, ACL or quota for a [name that looks like another](../operations/security.md#names-of-users), such as one that "
         "ends with a space, is refused. Kafka stores it.",
         "The operator would take a password for replaced, or a user for denied.",
     ),
