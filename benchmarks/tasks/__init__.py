@@ -1,1 +1,1 @@
-"""Empty tasks beside Celery and Dramatiq on Redis (METHODS.md#tasks)."""
+"""Empty tasks beside Celery and Dramatiq on Redis (README.md#tasks)."""

@@ -1,4 +1,10 @@
-"""The scenario `cluster`: the shipped producers and consumers, a group, reassignments and all faults."""
+"""The scenario `cluster`: the shipped producers and consumers, a group, reassignments and all faults.
+
+A run has three voters, and sometimes an observer. Two producers write with `acks=all`, and two consumers read, in
+Kafka's protocol and in the native one. The topic has two partitions, three replicas and `min.insync.replicas=2`. Some
+runs add a consumer group, or create, compact and delete other topics. After the faults, the cluster has 40 seconds to
+recover.
+"""
 
 from __future__ import annotations
 

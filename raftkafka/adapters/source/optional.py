@@ -2,6 +2,10 @@
 
 Hosted services and proxies may list an API, and then close the connection or stay silent when they get it.
 Invariant: a request counts as ignored only if the same broker answers Metadata right afterwards.
+
+A request that has never worked fails early if the source still answers Metadata, but closes the connection three times
+or is silent for 2.5 seconds. New mirrors therefore do not wait for their configs. The request goes on, and once it is
+answered, later ones get the whole timeout.
 """
 
 from __future__ import annotations

@@ -39,6 +39,10 @@ pipelined requests, the guard for nodes, the forwarding to the controller, the r
 
 An incomplete request class fails at its import, and a missing or unfit response class in `requests`. A node does not start
 without the controller's route, nor with an authorizer and without the rules. A core test demands the handler.
+
+A handler returns a response, `None` or a `Pending` response, or it is `async`. Put yield points into its loops over
+rows. To limit a field, write `Annotated[int, Range("1 to 10", 1, 10)]`. `BY_HAND` in `wire/native/apis.py` lists the
+native codecs that are not derived from the classes.
 """
 
 from __future__ import annotations

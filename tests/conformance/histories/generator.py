@@ -1,4 +1,13 @@
-"""Makes the history of a seed: an opening, a random mix of routines and single steps, and a look at the result."""
+"""Makes the history of a seed: an opening, a random mix of routines and single steps, and a look at the result.
+
+More than half of the histories also have members with the consumer protocol. They share their groups with classic
+members, so that the groups migrate in both directions. The default assignor is `range` on both brokers, because it has
+only one right result.
+
+Three in ten histories have a share group with three members, and sometimes a dead-letter topic. The members fetch in
+both acquire modes, send every type of acknowledgement and lose their connections. An operator resets and deletes
+offsets. Locks never time out, and epochs are not compared.
+"""
 
 from __future__ import annotations
 

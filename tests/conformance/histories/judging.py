@@ -1,4 +1,9 @@
-"""Plays many histories against both brokers, and collects their differences by kind."""
+"""Plays many histories against both brokers, and collects their differences by kind.
+
+Before an unlisted difference counts, Kafka plays that history up to three more times with no other load. If it then
+agrees, the summary names the seed and the run goes on. The node gets such retries only where no response marks the end
+of its work: for JoinGroup, SyncGroup, and a share group's start offset and lag.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,18 @@
-"""What the members of a share group (KIP-932) and its operator usually do, as sequences of steps."""
+"""What the members of a share group (KIP-932) and its operator usually do, as sequences of steps.
+
+Three rules of share groups depend on time, and the steps keep them out of the answers:
+
+- Once a group has acknowledged a record, a fetch in acquire mode 0 may get a smaller portion of a partition that
+  another member reads. Such a fetch is repeated until nothing is left, and its first response is not compared.
+- A record that is lost with a connection may return after a pause of up to a tenth of the lock duration. While a member
+  hangs up, the group's lock duration on the node is 1 ms.
+- The node's housekeeping runs every 10 s. It can change the code of a refused acknowledgement, and move the start
+  offset past markers and aborted records. The model accepts the answers from before and after it.
+
+The comparison covers the acquired offsets and their delivery counts, the start offsets, the lag and the dead letters.
+Two rules are checked on the node alone: each member has all partitions of its subscription, and an excerpt of a batch
+has exactly the acquired records, byte for byte as a Fetch returns them.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Counts, for each API, how many of the generated steps were compared with Kafka."""
+"""Counts, for each API, how many of the generated steps were compared with Kafka.
+
+A step is *excused* if it needed a listed difference, as most steps of share groups do, because Kafka's start offsets
+stay behind. It has *diverged* if that difference left the brokers in different states. Diverged and retried steps do
+not count as *compared*.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""The first day of a secured cluster on three machines, by the commands of its manual. Every step is asserted."""
+"""The first day of a secured cluster on three machines, by the commands of its manual. Every step is asserted.
+
+No write may fail, and the topic must hold exactly the acknowledged records. After each step, a new producer writes too,
+because established connections survive a bad certificate.
+
+The test ignores the alerts on stalls and slow syncs, which a busy machine causes. At the end of `life`, it also ignores
+the election storm that its own restarts cause.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 A target is a module in `targets/`. `MODULES` names the compiled modules that it covers, `seeds()` yields valid inputs,
 and `run(content)` yields the results of one input. A finding is a difference, an unexpected exception, a hang or a crash.
+
+Use `attempt` to turn a refusal into a result, and `exact` to put bytes where the sanitizer notices any access beyond
+them. Lengths and checksums of mutated batches are repaired, unless the input's first byte says otherwise.
 """
 
 from __future__ import annotations

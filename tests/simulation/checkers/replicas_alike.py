@@ -1,4 +1,9 @@
-"""I3: below the lowest high watermark all replicas hold identical records, without gaps, once a run has healed."""
+"""I3: below the lowest high watermark all replicas hold identical records, without gaps, once a run has healed.
+
+A follower truncates its log only where it diverges from the leader's log, as determined by leader epochs, and never an
+imported log that is not committed yet. It may also drop what the leader has deleted, because no epoch vouches for that.
+A follower that lacks a tombstone or a marker which has expired at its leader copies the log again.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""I7: the high watermark shown to a consumer never goes back, except a Kafka client's from an end that was not committed."""
+"""I7: the high watermark shown to a consumer never goes back, except a Kafka client's from an end that was not committed.
+
+Until a new leader's high watermark has reached the start of its epoch, it refuses native fetches, and tells Kafka's
+clients at least the log end with which it took over from another node. They see a lower one only if it loses the lead
+before that end is committed.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,22 @@
-"""The invariants G1 to G9 (docs/internals/invariants.md). Each check yields the violations in the history of one group."""
+"""The invariants G1 to G9 (docs/internals/invariants.md). Each check yields the violations in the history of one group.
+
+The checks make only these exceptions:
+
+- G1, G5: The coordinator removes a member without telling it. A member is safe for one session timeout after it sent
+  its last successful heartbeat, and for one rebalance timeout after the last heartbeat that left it nothing to report.
+  A member that reads on after that may share a partition with its new owner. G3 refuses its commits.
+- G1, G2: As in Kafka, a consumer group admits a removed dynamic classic member again under its old id, without an
+  error. If it was no longer safe, it counts as a new member.
+- G1, G7: A new process with the same instance id replaces a static member at once if either of them has the classic
+  protocol.
+- G7: As in Kafka, leaving does not renew the session of a static member. Its successor must ask while the member is
+  still safe.
+- G1, G6: The coordinator takes back the partitions of a deleted or unsubscribed topic even if the member has not yet
+  reported them as owned. Those of an unsubscribed topic count as held only once the application begins to take them.
+- G2: An empty group that changes its protocol starts its epochs again, as in Kafka. The generation of a classic
+  rebalance counts only once it has an assignment.
+- G3: As in Kafka, a member's current epoch may commit any partition, also one that it has just released.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 The check runs whenever a process removes, shortens or replaces a segment. It knows only what producers were told and
 what the disks have synced. No client of the scenario deletes anything, and no record is old enough for retention.
+
+Retention, compaction, deletion by a client and unclean elections are asked for, so C2 allows them. A log that a node
+has set aside still counts as a copy.
 """
 
 from __future__ import annotations

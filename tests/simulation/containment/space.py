@@ -2,6 +2,13 @@
 
 Any copy brings forward the day on which a disk is full, so the rule needs a horizon. The shares below are the promise
 to operators, and deliberately not imported from the code under test.
+
+C1 has these limits:
+
+- Every copy uses space that clients could have filled later, and a finished move is not undone. After the last
+  copied byte, a disk still takes 5 % of its size, or 1 GiB if that is less. A working controller also withdraws its
+  unfinished copies from the reserve.
+- A client may have to retry while a leader changes.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Tries each crash, each damaged file and each failing disk call of short scripts, on whole nodes in the simulator.
 
 It knows no file of the node, and judges by what clients see. It therefore also runs on the package of an earlier release.
+
+To judge an earlier release, run the command in a folder with links to that release's built `raftkafka`, and to today's
+`tests` and `benchmarks`.
 """
 
 import sys

@@ -1,4 +1,8 @@
-"""What a disk can hold after a power loss: fixed choices of the unsynced writes and names that survive."""
+"""What a disk can hold after a power loss: fixed choices of the unsynced writes and names that survive.
+
+Unsynced writes are lost, torn, zeroed at their full size, or lack their first sector. Each file is also the only one
+that is kept, lost or zeroed. Of a folder's unsynced names, all, none or only the last survive.
+"""
 
 from __future__ import annotations
 

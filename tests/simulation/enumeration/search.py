@@ -1,4 +1,20 @@
-"""Runs the scripts, then the cases that they offer, then the cases that those offer, in several processes."""
+"""Runs the scripts, then the cases that they offer, then the cases that those offer, in several processes.
+
+Crashes that leave identical disks count once. Of cases that bring the same fault to the same code, `--seed` chooses
+one. `--exhaustive` runs them all, which takes hours. These cases are alike:
+
+- `crash`: on one node, only power losses that single out the same kind of file, at the same place in the code. On three
+  nodes, all kills, and all power losses, at one place.
+- `second-crash`: on one node, the same choice of survivors at one place, after a kill or after a power loss. On three
+  nodes, all at one place.
+- `damage`: on one node, the same damage to the newest or an older file of one kind, after the same ending. A log with a
+  history, and one that relies on the journal, always get all damage. On three nodes, the same type of damage to one
+  kind of file, after the same ending.
+- `call`: the same fault at one place, and on one node only for one kind of file.
+
+A blocking call that hangs freezes the process, so its place does not matter. Files are of one kind if their paths
+differ only in numbers.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,18 @@
-"""Judges a cluster from outside. Each function raises ViolationError, or UnavailableError if it gets no service."""
+"""Judges a cluster from outside. Each function raises ViolationError, or UnavailableError if it gets no service.
+
+The client writes a record and repeats an idempotent batch. After damage, it looks up each record by offset and by time.
+A read is *right* if it has every acknowledged record at its offset, and no aborted, deleted or duplicated one. A
+cluster has *healed* if all nodes are ready, vote and are in sync, and each node then leads in turn and is right.
+
+- After a crash, one node comes back without an operator and is right. A cluster heals.
+- After damage, one node is right or refuses with a message, also after another restart. It destroys no record that the
+  damage has spared. A cluster heals.
+- During a failing call, one node is right or refuses, and afterwards it is right. A cluster serves during the fault,
+  and heals after it.
+
+After an error, the node is restarted. After a hang or a full disk, it is restarted only if it has exited. An error of a
+partition's file must not end the node. An unexpected exception fails any case.
+"""
 
 from __future__ import annotations
 

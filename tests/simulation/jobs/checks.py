@@ -1,4 +1,14 @@
-"""The invariants J1 to J6 of docs/internals/invariants.md. A check reads a history, and yields its violations."""
+"""The invariants J1 to J6 of docs/internals/invariants.md. A check reads a history, and yields its violations.
+
+The checks make only these exceptions:
+
+- J1: A worker takes no jobs while it drains or holds a suspect, and the suspect waits for its running handlers. A new
+  partition is read from the next heartbeat on.
+- J3: A job that is deleted while a worker holds it may be accepted, fail or expire.
+- J4: A suspect does not wait for an overdue handler. After five hold times, a handler no longer counts toward
+  `concurrency`.
+- J5: A worker announces a start before it calls the handler. If it loses the record in between, the attempt counts.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,15 @@
-"""The invariants L1 to L10 of docs/internals/invariants.md, checked on the history of a run."""
+"""The invariants L1 to L10 of docs/internals/invariants.md, checked on the history of a run.
+
+The checks make only these exceptions:
+
+- L1, L3, L8: Records below the source's log start may be missing. Each cluster compacts on its own.
+- L1: If the source deletes records before they are copied, the target aborts its open transactions in that gap. After
+  compaction, it aborts those that the source has no record of.
+- L1: A promotion by force appends an abort marker for each open transaction, even if the source has committed it since.
+- L3, L4: The source's clients must have stopped before the promotion. A change that reaches the source during the
+  promotion may or may not be copied.
+- L4: An offset beyond the end of the source's log becomes that end.
+"""
 
 from __future__ import annotations
 

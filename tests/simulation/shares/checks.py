@@ -1,4 +1,22 @@
-"""The invariants S1 to S9 of docs/internals/invariants.md. A check reads one partition's history, and yields its violations."""
+"""The invariants S1 to S9 of docs/internals/invariants.md. A check reads one partition's history, and yields its violations.
+
+The checks make only these exceptions:
+
+- S1 to S4: A reset of a partition, or the deletion of its offsets, starts these rules afresh.
+- S1: With `latest` or `by_duration`, the first fetch chooses the start offset. A partition that is added later starts
+  at 0.
+- S1, S4: A delivery counts even if its response is lost, so a record can fail although no worker has seen it.
+- S1, S3: An acknowledgement may or may not count if it has no response, or an error that names the leader or the
+  coordinator.
+- S2: A lock begins before the member has the response, and a lost connection ends it without notice. As in Kafka, an
+  acknowledgement below the start offset succeeds and has no effect.
+- S2, S4, S7: Locks, back-offs and deliveries in progress are not stored. A new leader delivers these records at once,
+  and can repeat a count.
+- S7: A fetch may exceed the lock limit to finish a batch.
+- S8: A failover can repeat a dead letter, and drop the worker's error from it. If the log has removed the record, its
+  dead letter lacks the key, the value and the headers.
+- S9: As in Kafka, the lag includes markers, aborted records and compacted offsets until a fetch has passed them.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The invariants L10 to L18 of docs/internals/invariants.md, as functions of a history."""
+"""The invariants L10 to L18 of docs/internals/invariants.md, as functions of a history.
+
+L11 has one exception: making a site active grants the rights that a link has named as staying in force there.
+"""
 
 from __future__ import annotations
 

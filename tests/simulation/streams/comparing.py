@@ -1,4 +1,9 @@
-"""Compares a transcript with that of release 0.6.0. Each tolerated difference has its reason here or in `transcript.py`."""
+"""Compares a transcript with that of release 0.6.0. Each tolerated difference has its reason here or in `transcript.py`.
+
+Release 0.6.0 has two paths for these APIs, which may serve simultaneous requests in another order, so a run has to
+agree with one of them. `transcript.py` tolerates further differences. The scripts leave out what has changed on
+purpose, such as negative offsets in commits.
+"""
 
 from __future__ import annotations
 

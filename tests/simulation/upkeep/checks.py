@@ -1,4 +1,13 @@
-"""The checkers of U1 to U8 (docs/internals/invariants.md). They read only the history, and share no code with the controller."""
+"""The checkers of U1 to U8 (docs/internals/invariants.md). They read only the history, and share no code with the controller.
+
+U8 has these limits:
+
+- A move that does not fit waits for space. A balance may then end with uneven shares, or with replicas on one
+  machine.
+- A new partition gets running brokers first. If a machine is down at that time, two replicas may share another one
+  until the next balance.
+- A share covers the partitions that the last balance has found. Creating or deleting partitions starts no balance.
+"""
 
 from __future__ import annotations
 

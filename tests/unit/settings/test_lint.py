@@ -79,7 +79,6 @@ def test_E4_a_log_directory_that_is_emptied_at_boot_is_a_warning():
 
 
 def test_E5_a_listener_on_every_interface_is_an_error_until_it_is_allowed():
-    """The finding is an error; tests/requirements.md still has the old name."""
     (error,) = found(server(), trusted=False)
     assert error.startswith("server-1.properties:4: error: listeners: ")
     assert "allow.insecure.listeners=true" in error

@@ -12,6 +12,12 @@ same. Invariant (L1): no record is skipped. So all of this must hold:
 - A source may hide its tier, and a search finds no record that lacks a timestamp. So without compaction, a long gap also
   needs timestamps that have risen up to that batch, and a search that finds them.
 - No transaction is open at the source, and it has no batch of one that is open here.
+
+The proof is wrong only if all of these hold:
+
+- The source hides that the topic is tiered.
+- It withholds all records up to its end, without an error.
+- A search by time finds no record that is newer than the copied ones.
 """
 
 from __future__ import annotations

@@ -1,4 +1,13 @@
-"""Aborts the open transactions of a copy whose markers the source no longer has. `transactions_in_gaps` says why that is safe."""
+"""Aborts the open transactions of a copy whose markers the source no longer has. `transactions_in_gaps` says why that is safe.
+
+- If the source has deleted records, the leader aborts the transactions whose markers may have been among them. If fewer
+  offsets are gone than transactions are open, it waits until later records show which go on.
+- If the source has compacted its log, the leader aborts each transaction whose copied records the source no longer has.
+  The topic stops if the transaction has a tombstone, or if the next gap is too small for the markers.
+
+Such a marker has the base sequence -2, so that no later leader compares it with what another replica of the source has
+at that offset.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,10 @@
 A copy is *complete since* the latest time at which the source had an end that the copy has reached. Every offset that it
 lacks was written later, and a tombstone lasts for `delete.retention.ms`, so until then no gap can hide one. Neither can a
 gap while the log here has no record: a tombstone outlasts the values that it deletes by the same time.
+
+A copy that is not interrupted may be 3 seconds behind, and a first copy without a throttle 60 seconds. A shorter
+`delete.retention.ms` can hide a tombstone in that time. A new leader judges by the last batch's timestamp, so it may
+report a missed tombstone in a copy that is complete.
 """
 
 from __future__ import annotations

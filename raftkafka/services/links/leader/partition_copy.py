@@ -5,6 +5,10 @@ The log is its only lasting state. Invariants:
 - L1: batches keep their offsets and bytes.
 - L7: after any change of leader on either side, nothing is appended or deleted before the source has returned this log's
   last batch, or has shown that retention or compaction has removed it. The copy is then *verified*.
+
+The headers of the two last batches are compared. Replicas compact at their own pace, so a batch also counts as the same
+if one is what compaction has left of the other. `rk link create` takes over an existing topic by the same comparison.
+It also takes over one that retention has emptied, if its end is not beyond the source's log start.
 """
 
 from __future__ import annotations

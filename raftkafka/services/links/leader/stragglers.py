@@ -3,6 +3,8 @@
 Kafka answers without records and without an error if a read from tiered storage takes too long. Such a
 partition delays each response, and can use up its size limit or its only remote read. Here it comes first in a request,
 with ever smaller sizes. It returns to the session, with that size, as soon as it gets records.
+
+A partition counts as passed over if it is behind, and gets no records for a second.
 """
 
 from __future__ import annotations
