@@ -24,6 +24,17 @@ class Backend(BaseTaskBackend):
     """The `BACKEND` "raftkafka.django.Backend". The queue NAME is the topic `tasks.NAME`.
 
     It takes no `OPTIONS`: the application and its workers find the cluster in the same way, as `rk` does.
+
+    Its `QUEUES` must not be empty, and the settings module names the application. Arguments, retries and dead letters
+    follow the rules of raftkafka's own tasks, so a task may run twice. There are no priorities. In unit tests, use
+    Django's `ImmediateBackend` or `DummyBackend`.
+
+    `run_after`, async tasks, `takes_context` and the signals work. `task_finished` is sent after each attempt, unless
+    that raises `RetryLater`. A receiver's error is only logged.
+
+    `get_result` and `refresh` work for 7 days, in a process that has imported the task. Every return value but None is
+    stored, and one that Django cannot convert to JSON makes the result FAILED. A failed result has the last line of its
+    traceback. Start times and worker ids are not kept. `raftkafka.tasks.Job(result.id, queue).cancel()` cancels a job.
     """
 
     supports_async_task = True

@@ -81,8 +81,11 @@ class Task[**P, R]:
     ) -> Self:
         """A copy whose jobs are due `delay` (a timedelta, or seconds) after their `enqueue`, or `at` an aware datetime.
 
-        `enqueue_timeout` limits the wait for the cluster, which is 15 s by default. The task's jobs with the same
-        `unique` key that wait together lead to one run. What is left out stays as it is.
+        `enqueue_timeout` limits the wait for the cluster, which is 15 s by default. What is left out stays as it is.
+
+        The task's jobs with the same `unique` key that wait together lead to one run. A delayed job may still run
+        beside one that already waited in the queue. The task cannot have `result=True`, and `cancel` works only while
+        the job is delayed.
         """
         options = self._options
         if delay is not None or at is not None:
@@ -101,6 +104,10 @@ class Task[**P, R]:
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued:
         """Store a job that calls the function with these arguments. It blocks until the cluster has acknowledged.
+
+        Arguments arrive equal in value and type. They may be None, bool, int, finite float, str, lists, tuples, and
+        dicts with str keys, nested up to 100 levels. A subclass such as an enum is refused. A job of more than 1 MiB as
+        JSON raises ApiError with MESSAGE_TOO_LARGE.
 
         Raises:
             TypeError: the arguments do not fit the function, or are not JSON.
@@ -164,14 +171,7 @@ class _Decorator(Protocol):
 
 
 class TaskOptions(TypedDict, total=False):
-    """The keyword arguments of `task`, beside `name` and `queue`. A `Delay` is a timedelta, or a number of seconds.
-
-    `retries`: how often a job that raises is tried again. `backoff`: the longest wait before the first retry, which then
-    doubles. `timeout`: after this time, an attempt is ended and has failed. `cron`: an expression such as "30 2 * * *",
-    at whose times in the time `zone` (default UTC) a job without arguments is enqueued. `result`: the value that
-    the task returns is stored for `Job.result`. `serial`: the name of a parameter; the jobs that have the same value in it
-    run one at a time, and in order. `rate`: the most jobs that all workers together get from the queue, such as "10/s".
-    """
+    """The keyword arguments of `task`, beside `name` and `queue`. That function describes them."""
 
     retries: int | None
     backoff: Delay | None
@@ -202,12 +202,36 @@ def task[**P, R](
     queue: str = DEFAULT_QUEUE,
     **options: Unpack[TaskOptions],
 ) -> Task[P, R] | _Decorator:
-    """Register a function as a task: `@task`, or `@task(name=..., queue=...)`. The default name is MODULE.FUNCTION.
+    """Register a function as a task: `@task`, or `@task(name=..., queue=...)`.
+
+    The default name is MODULE.FUNCTION. A task that uses the variables of an enclosing function needs a `name`, as
+    under a decorator without `functools.wraps`. A `Delay` is a timedelta, or a number of seconds. The options are:
+
+    - `retries`, `backoff`: how often a job that raises is tried again, and the longest wait before the first retry. The
+      wait doubles up to an hour, and each is shortened at random by up to half. If you pass only one of the two, the
+      defaults are 4 retries and 3 s. With neither, the group's retries apply.
+    - `timeout`: after this time, an attempt is ended and fails with TimeoutError. It must not exceed the worker's
+      `--max-hold-ms`.
+    - `cron`, `zone`: an expression such as "30 2 * * *", at whose times in the time zone (default UTC) a job without
+      arguments is enqueued. A sixth field in front has the seconds.
+    - `result`: the returned value is stored for `Job.result`, for 7 days in the topic `tasks-results.QUEUE`. It is
+      checked like an argument, and one that fails the check gives the job a dead letter.
+    - `serial`: the name of a parameter that takes a str or an int. The jobs of a queue with the same value in it run
+      one at a time, and in order. It excludes `retries`, `backoff` and `cron`.
+    - `rate`: the most jobs that all workers together get from the queue, such as "10/s". The task needs a queue other
+      than the default one, and the tasks of a queue must not have different rates.
+
+    A periodic job has the id TASK@TIME, such as `shop.report@2030-01-01T01:30:00Z`. A new task or a changed expression
+    begins at the start of its first worker. A task that was removed and brought back catches up, because the topic
+    `tasks-cron.QUEUE` has its last time. If daylight saving skips a fixed time, the job runs right after the gap. If it
+    repeats the time, the job runs once. An expression whose minute or hour begins with `*` follows the clock.
+
+    The last worker that starts sets the queue's rate. Waiting for it costs no attempt, and a cancelled job still uses
+    its part. After a failover, or a minute without workers and jobs, the first job waits for one interval.
 
     Raises:
         TypeError: the function cannot be a task, or an option is unknown.
-        ValueError: the name is taken, the queue's name does not fit a topic, or an
-            option is wrong.
+        ValueError: the name is taken, the queue's name does not fit a topic, or an option is wrong.
     """
     if unknown := options.keys() - TaskOptions.__optional_keys__:
         raise TypeError(f"task() has no option {min(unknown)!r}")

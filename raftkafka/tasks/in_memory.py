@@ -50,6 +50,10 @@ class InMemoryQueue:
     """Within `with InMemoryQueue() as queue:`, all tasks of the process enqueue here, and only `run` runs them.
 
     Its clock stands at `now`, by default the time of its creation, until `run` advances it.
+
+    Arguments, `RetryLater`, `retries`, `timeout`, `cron`, `serial`, `unique` and `rate` follow the same rules as in a
+    worker. A plain task that exceeds its timeout is left running in a thread. A job's `state`, `cancel` and `result`
+    work too, but `result` does not wait.
     """
 
     def __init__(self, now: datetime | None = None) -> None:

@@ -21,6 +21,9 @@ class Job:
     """The job with this id in this queue. Each call asks the cluster, and may raise RaftKafkaError.
 
     The calls block, and each has an async form.
+
+    An id from `enqueue` or cron tells where the job's record is. The search for any other id reads the whole queue. For
+    a job that has run, it also reads the retries and dead letters since the job's time.
     """
 
     def __init__(self, id: str, queue: str = DEFAULT_QUEUE) -> None:  # noqa: A002 - the name of the field
@@ -41,7 +44,18 @@ class Job:
     def cancel(self) -> Cancellation:
         """Keep the job from starting, or discard it if it is dead. The outcome is true only if it will not start again.
 
-        A running job is not interrupted.
+        A running job is not interrupted, but workers do not start it again unless it is unique. The outcome is UNKNOWN
+        if the job is not found, or may still run for one of these reasons:
+
+        - The job is unique, and has left its schedule.
+        - A worker is older than 0.7.0, or lacks the permissions for `tasks-marks.QUEUE`.
+        - Several groups take the queue's jobs.
+        - The cluster has ACLs, and no worker runs.
+
+        A cancellation is a mark in the compacted topic `tasks-marks.QUEUE`. A busy worker reads the marks four times a
+        second, so the call takes a quarter of a second, and jobs wait while that topic is unavailable. Workers remove a
+        mark after a week, once retention has removed its job. The call cannot foresee a worker that starts later and
+        reads no marks, and cannot stop an attempt that has lost its lock.
         """
         from raftkafka.tasks.reports import blocking
 

@@ -46,7 +46,15 @@ def _blocking[**P, T](
 
 
 class BlockingCluster:
-    """`cluster.Cluster` with plain calls: `with BlockingCluster(nodes=3) as cluster:`. The arguments are the same."""
+    """A `Cluster` with plain calls and the same arguments: `with BlockingCluster(nodes=3) as cluster:`.
+
+    Its nodes run on uvloop in a background thread. Meanwhile Python's automatic garbage collection happens on a
+    dedicated thread, which matters if a test depends on when objects are collected.
+
+    Under gevent's patches, the nodes run in a child process. A call that waits lets other greenlets run, and the nodes'
+    warnings go to standard error. A cluster that was started before the patches refuses further calls with
+    ClusterError.
+    """
 
     def __init__(
         self,

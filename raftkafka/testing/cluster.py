@@ -47,11 +47,23 @@ _ANSWER_TIMEOUT_MS: Final = 5_000
 
 
 class Cluster:
-    """`nodes` are numbered from `first_node_id`. They run on the loop that starts them, or with `processes` in a process each.
+    """A test cluster on the caller's event loop: `async with Cluster(nodes=3) as cluster:`.
 
-    `topics` are created at the start: names, or names with partition counts. `properties` are keys of `server.properties` for all
-    nodes; the cluster sets addresses and paths itself. `directory` is a new or empty directory that keeps the nodes' files.
-    `load` is a file written by `rk capture`. `schema_registry` starts a schema registry. `port` fixes the port of the first node.
+    Use it only with asyncio clients, because a blocking client would block the nodes too. A breakpoint pauses them as
+    well, and `loop.time()` must not be frozen. The fixtures give a `BlockingCluster`, which has the same methods.
+
+    - `nodes`: 1 to 9, numbered from `first_node_id`.
+    - `topics`: names, or names with partition counts, which are created at the start.
+    - `properties`: keys of `server.properties` for all nodes. The cluster sets addresses and paths itself.
+    - `directory`: a new or empty directory that keeps the nodes' files.
+    - `load`: a file written by `rk capture`.
+    - `schema_registry`: starts a registry at `schema_registry_url`.
+    - `port`: a fixed port for the first node, in place of a free one.
+    - `processes`: runs each node as an `rk broker` process, to which `kill` sends SIGKILL. `fail`, `delay`, `hold` and
+      `advance` are then not available, and a failed test's report shows the nodes' logs.
+
+    Clients can run in other processes, but only the process that started the cluster can call its methods. An invalid
+    call raises ClusterError, and so does the end of the cluster if a node has exited unexpectedly.
     """
 
     def __init__(
@@ -225,6 +237,13 @@ class Cluster:
         """Answer the next `times` requests of an API with an error, without carrying them out. None fails all of them.
 
         `api` and `error` are Kafka's names or numbers. `topic` and `client_id` restrict the fault.
+
+        ApiVersions and the SASL login cannot be failed or delayed. While a fault for Produce is active, all writes go
+        through the request handler, which a real node skips for most of them.
+
+        To make a member with `group.protocol=consumer` lose its partitions, fail ConsumerGroupHeartbeat with
+        FENCED_MEMBER_EPOCH. In ShareFetch and ShareAcknowledge, an error of the session fails the whole request, and
+        any other error its partitions. Most clients acknowledge in both requests.
         """
         code = error_named(error)
         return self._inject(
@@ -291,7 +310,10 @@ class Cluster:
             self._network.partition(one, other)
 
     async def heal(self) -> None:
-        """End all network cuts, failures, delays and holds. Bytes that were held up arrive."""
+        """End all network cuts, failures, delays and holds. Bytes that were held up arrive.
+
+        For a few milliseconds, a node that has lost its leadership during the fault may still serve stale reads.
+        """
         async with self._turn:
             self._tell("heals the cluster")
             self._network.heal()
@@ -303,6 +325,9 @@ class Cluster:
 
         The locks and back-offs of share groups move too, and delayed records are delivered. Time-outs, heartbeats and
         elections go on in real time. A record's timestamp and delay count from its producer's time, which does not move.
+
+        The call waits up to 10 s for due records, except those whose delivery fails. Libraries such as freezegun do not
+        move the nodes' clock.
         """
         async with self._turn:
             check_type("seconds", seconds, int | float)

@@ -21,10 +21,27 @@ _CLUSTER_ID: Final = "MkU3OEVBNTcwNTJENDM2Qk"
 
 
 class KafkaContainer:
-    """Use it in `with`, or call `start` and `stop`. `image` is ignored, and `port` is the port that `get_exposed_port` maps.
+    """The interface of testcontainers' class of this name, on one node in this process.
 
-    Calls and arguments that only Docker can honour are accepted with a `NoEffectWarning`. The public attributes are
-    those of testcontainers' class.
+    Use it in `with`, or call `start` and `stop`. `image` is ignored, and `port` is the port that `get_exposed_port`
+    maps. `security_protocol` and `listener_name` apply to the node's listener. The public attributes are those of
+    testcontainers' class. Only raftkafka has `cluster` and the schema registry, which needs a plaintext listener.
+
+    Variables named `KAFKA_*` or `KAFKA_CFG_*` become settings. These have a special meaning:
+
+    - `KAFKA_CREATE_TOPICS=orders:3:1` creates the topic `orders` with three partitions.
+    - `KAFKA_NODE_ID` or `KAFKA_BROKER_ID` sets the node's id, and `CLUSTER_ID` the cluster's.
+    - `KAFKA_CONFIG_PROVIDERS` lets placeholders refer to the container's variables and volumes.
+    - `KAFKA_SASL_ENABLED_MECHANISMS=PLAIN` allows PLAIN with `SASL_PLAINTEXT`.
+    - `KAFKA_OPTS=-Djava.security.auth.login.config=FILE` names a JAAS file.
+    - `KAFKA_SSL_*_FILENAME` and `KAFKA_SSL_*_CREDENTIALS` name the keystore, the truststore and their password files in
+      `/etc/kafka/secrets`.
+    - `KAFKA_SSL_CLIENT_AUTH` needs a truststore. With `required`, that must trust the node's own certificate, or
+      `cluster` and `KAFKA_CREATE_TOPICS` cannot connect.
+
+    Calls and arguments that only Docker can honour issue a `NoEffectWarning`. So do variables for the JVM, ZooKeeper,
+    log directories and listener addresses. Where warnings are errors, it is logged instead. `exec`, `wait`,
+    `get_wrapped_container` and similar calls raise an error.
     """
 
     TC_START_SCRIPT: Final = "/tc-start.sh"

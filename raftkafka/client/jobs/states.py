@@ -23,7 +23,11 @@ if TYPE_CHECKING:
 
 
 class JobState(StrEnum):
-    """A RUNNING job is held by a worker. An UNKNOWN one was never enqueued, or retention has removed its records."""
+    """A RUNNING job is held by a worker. An UNKNOWN one was never enqueued, or retention has removed its records.
+
+    A job that has failed without a dead letter counts as DONE. So does one that `rk schedule cancel` has dropped: use
+    `Job.cancel` instead.
+    """
 
     DELAYED = "delayed"
     WAITING = "waiting"

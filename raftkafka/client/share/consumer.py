@@ -52,21 +52,41 @@ FAILURES_MAX: Final = 1_000
 class ShareConsumer:
     """A member of a share group (KIP-932). Use `async with ShareConsumer(...)`, or `start` and `stop`.
 
-    After `subscribe`, either `run` a handler, or `poll`, `acknowledge` and `commit`. A record is locked for this
-    consumer until it is acknowledged, and the consumer renews the lock for up to `max_hold_ms`. Where the group starts,
-    its isolation level, its locks and its retries are configs of the group. The consumer also reads the group's retry
-    topics, whose records come with the topic, partition and offset of their first record.
+    After `subscribe`, either `run` a handler, or `poll`, `acknowledge` and `commit`. The consumer also reads the
+    group's retry topics, whose records come with the topic, partition and offset of their first record. All calls but
+    `drain` belong on its event loop. The arguments that are not described here are those of `Consumer`.
 
-    Unless `set_up_group` is false, the first `run` gives the group the configs of a worker that it lacks: it starts at
-    the earliest record, reads only committed ones, and has a back-off and dead letters.
+    `set_up_group` lets the first `run` give the group each of these configs that it does not set:
 
-    In `run`, a failed record waits `redelivery_delay_ms` after its first delivery, and twice as long after each further
-    one, unless the group sets `share.retry.backoff.ms`. If the argument is left out, the record does not wait either
-    where the brokers set `group.share.retry.backoff.ms`, as those of a test cluster do. `cancel_overdue` says in which
-    attempts a handler is cancelled after `max_hold_ms`: "except_last", "always" or "never".
+    - `share.auto.offset.reset=earliest` and `share.isolation.level=read_committed`.
+    - `share.retry.backoff.ms=3000`, unless the brokers set a default or the program passes `redelivery_delay_ms`.
+    - `errors.deadletterqueue.topic.name=dlq.GROUP`, whose topic is created. An empty value turns dead letters off.
+    - `errors.deadletterqueue.copy.record.enable=true`, in a new group.
+
+    `max_hold_ms` is how long the consumer renews a record's lock. If the group forbids renewals, a handler must finish
+    within the lock duration. A handler is overdue after the hold time, which is `max_hold_ms` or the lock duration,
+    whichever is longer. Its record is then released, and `cancel_overdue` decides on the handler:
+
+    - "except_last" cancels it, except in the last attempt, which keeps its record for five hold times. A drain does
+      cancel that attempt, and another worker repeats it. Without DESCRIBE_CONFIGS on the group, each attempt but the
+      first is treated as the last.
+    - "always" cancels it in every attempt.
+    - "never" lets it run to its end, and a drain waits for it. The last attempt keeps its record for five hold times.
+
+    A handler that cannot be cancelled counts toward `concurrency` for five hold times, also in a later `run`. It counts
+    until its end with "never", or if 100 others are stuck.
+
+    `redelivery_delay_ms` is how long `run` keeps a failed record locked before it releases it. The wait doubles up to
+    ten times that value, takes no handler, and ends with the run. A consumer with 10,000 such records fetches no
+    others. Prefer a back-off of the group, which outlasts the consumer. There is no such wait if the group sets
+    `share.retry.backoff.ms`, or if the argument is left out and the brokers set `group.share.retry.backoff.ms`, as
+    those of a test cluster do. Without DESCRIBE_CONFIGS on the group, the wait adds to the group's back-off: pass 0
+    then.
 
     `on_acknowledgement_failed` is called on the event loop with each acknowledgement that the broker has not confirmed.
-    Without it, the consumer logs a warning. The other arguments are those of `Consumer`.
+    Without it, the consumer logs a warning. Locks are lost when a leader changes or a connection breaks, and those
+    records are delivered again. One consumer never runs a record twice at once. For the last 10,000 lost verdicts, the
+    same `run` repeats only the acknowledgement.
     """
 
     def __init__(
@@ -242,13 +262,29 @@ class ShareConsumer:
         """Call `handler` with each record, up to `concurrency` times at once, until `drain`, `stop` or a cancellation.
 
         A record is accepted if the handler returns, rejected if it raises `RejectRecord`, and released for another
-        delivery if it raises anything else. A rejection or a last failure is logged as an error, and its dead letter has
-        the exception's type and text. After `RetryLater`, the record is accepted, and a copy of it comes after the delay.
-        `describe` returns a text for a record, such as an order's number, which the lines about its failures then have.
+        delivery if it raises anything else. After `RetryLater`, the record is accepted, and a copy of it comes after
+        the delay. A job also fails if a record that its handler has sent fails, unless the handler has used that
+        record's future.
 
-        A handler that is not a coroutine function runs in a thread. One that runs
-        longer than both `max_hold_ms` and the lock duration is overdue: see `cancel_overdue`. Before `run` ends, it
-        confirms the finished work, and gives back the records that have not started, which costs them no attempt.
+        A handler that is not a coroutine function runs in a thread. Each job gets its own copy of the context
+        variables. A job may use a `multiprocessing.Pool`, whose processes do not inherit the handler for SIGTERM.
+
+        The logger `raftkafka.client.jobs` gets each failure once. A rejection or a last failure is an error, and so is
+        any failure while the consumer does not know the delivery limit. `describe` returns a text for a record, such as
+        an order's number, which these lines then have.
+
+        A delivery counts only when its handler starts. With quick handlers, the consumer prefetches what they finish in
+        0.1 s, up to twice `max_poll_records`. It gives those records back within 0.3 s if the handlers turn slow. A
+        record that it cannot decode is released, and logged as an error.
+
+        A serial job is cancelled once four fifths of its lock have passed without a confirmed renewal, which costs an
+        attempt. An overdue one is released only after its handler has ended.
+
+        Before `run` ends, it confirms the finished work, and gives back the records that have not started. The attempts
+        that `stop` or a cancellation interrupts do count.
+
+        A handler's own thread does not keep the process alive. Python does wait at its exit for other threads that a
+        handler has started, and `asyncio.run` waits for a coroutine that ignores its cancellation.
 
         Raises:
             ApiError: the group or a topic refuses this consumer. The running handlers have finished first.
@@ -310,7 +346,8 @@ class ShareConsumer:
     async def poll(self, timeout_ms: int = 0, max_records: int | None = None) -> list[ShareRecord]:
         """Acquire up to `max_records` records (default `max_poll_records`), waiting up to `timeout_ms` for the first.
 
-        Each of them must be passed to `acknowledge`, before or after the next poll.
+        Their deliveries count from here on, and the consumer renews their locks for up to `max_hold_ms`. Each of them
+        must be passed to `acknowledge`, before or after the next poll.
 
         Raises:
             ApiError: the group or a topic refuses this consumer. The next poll retries.

@@ -1,7 +1,23 @@
-"""The framing of a capture file: magic, version, then checksummed frames (docs/guides/capture.md has the format).
+"""The format of a capture file. This is version 1, which all future releases must read. Numbers are big-endian.
 
-Invariants: a file appears under its name complete or not at all; each checksum continues the previous one, so a missing,
-repeated or moved frame is detected; only one frame is in memory at a time.
+    file  = magic version H (B* P)* E
+    magic = 89 52 4B 43 41 50 0D 0A
+    version: uint16
+    frame = kind: one letter, length: uint32, payload, checksum: uint32
+
+A checksum is the CRC-32C of all bytes before it in the file, except the earlier checksums. Readers ignore unknown JSON
+keys. The payloads are:
+
+- H: JSON with `masked`, `topics` and `offsets`. A topic has `name`, `partitions` and `configs`. An offset has `group`,
+  `topic`, `partition`, `offset` and `metadata`.
+- B: complete Kafka record batches (magic 2) in offset order, about 1 MiB for each frame. They belong to the partition
+  of the next P frame.
+- P: JSON with `topic`, `partition`, `start_offset`, `end_offset`, `records` and `cut_transactions`. These end after the
+  slice, and each has `producer_id`, `first_offset` and `committed`.
+- E: empty. A file without this frame is truncated.
+
+Invariants: a file appears under its name complete or not at all; each checksum continues the previous one, so a
+missing, repeated or moved frame is detected; only one frame is in memory at a time.
 """
 
 from __future__ import annotations

@@ -2,6 +2,13 @@
 
 Pure. Every pseudonym is derived from the input and a secret that is never stored. So equal inputs stay equal within one
 capture, and a reader of the file cannot test a guess. docs/guides/capture.md lists what remains visible.
+
+- Null and empty content is unchanged.
+- JSON keeps its structure and types, also behind a schema id. Strings and numbers are replaced, and booleans become
+  false. A field name stays if it looks like a variable name with at most three digits.
+- Other text becomes one lowercase letter for each byte, and at least 14 letters. So does a binary integer whose bytes
+  happen to be printable.
+- Anything else becomes pseudorandom bytes of the same length.
 """
 
 from __future__ import annotations

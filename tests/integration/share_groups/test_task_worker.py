@@ -19,7 +19,8 @@ from tests.support.paths import ROOT
 from tests.support.rk import script
 from tests.support.waiting import PATIENCE_S
 
-SIGNUP, ITS_TEST = [each.text for each in blocks(ROOT / "docs/guides/tasks.md") if each.language == "python"]
+[SIGNUP] = [each.text for each in blocks(ROOT / "docs/guides/tasks.md") if each.language == "python"]
+[ITS_TEST] = [each.text for each in blocks(ROOT / "docs/guides/testing.md") if "from signup " in each.text]
 MAIL_SERVER = """
 import contextlib, os, types
 

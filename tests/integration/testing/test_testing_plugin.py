@@ -16,8 +16,9 @@ from tests.support.page_blocks import blocks
 pytest_plugins = ["pytester"]
 
 ROOT: Final = Path(__file__).parents[3]
-PAGES: Final = [ROOT / "docs" / folder / "testing.md" for folder in ("guides", "reference")]
-BLOCKS: Final = [each.text for page in PAGES for each in blocks(page) if each.language == "python"]
+PAGE: Final = ROOT / "docs" / "guides" / "testing.md"
+BLOCKS: Final = [each.text for each in blocks(PAGE) if each.language == "python" and "from signup " not in each.text]
+"""tests/integration/share_groups/test_task_worker.py runs the test of the module `signup`."""
 IN_CI: Final = 1
 """The number of examples that CI runs."""
 PLAIN: Final = ("-p", "no:randomly", "-p", "no:xdist", "-p", "no:cacheprovider", "-W", "error")
@@ -54,9 +55,23 @@ def test_it_is_found_by_pytest() -> None:
 @pytest.mark.parametrize("block", [_example(*each) for each in enumerate(BLOCKS)])
 def test_the_examples_of_the_page_run(run, pytester: pytest.Pytester, block: str) -> None:
     pytester.makepyfile(block)
+    run().assert_outcomes(passed=len(re.findall(r"^(?:async )?def test_", block, re.MULTILINE)))
+
+
+@pytest.mark.release
+def test_it_serves_kafka_python(run, pytester: pytest.Pytester) -> None:
+    pytester.makepyfile(
+        """
+        from kafka import KafkaProducer
+
+        def test_an_order_is_acknowledged(rk_bootstrap, rk_topic):
+            producer = KafkaProducer(bootstrap_servers=rk_bootstrap)
+            assert producer.send(rk_topic, b"two books").get(30).offset == 0
+            producer.close()
+        """
+    )
     # kafka-python calls deprecated functions when it is imported.
-    result = run("-W", "ignore::DeprecationWarning") if "from kafka " in block else run()
-    result.assert_outcomes(passed=len(re.findall(r"^(?:async )?def test_", block, re.MULTILINE)))
+    run("-W", "ignore::DeprecationWarning").assert_outcomes(passed=1)
 
 
 @pytest.mark.release

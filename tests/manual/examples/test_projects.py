@@ -93,5 +93,5 @@ def test_the_django_project_passes_with_the_backport_of_tasks(tmp_path: Path) ->
 
 @pytest.mark.core
 def test_the_guide_shows_the_flask_project() -> None:
-    guide = (ROOT / "docs/guides/workers.md").read_text(encoding="utf-8")
+    guide = (ROOT / "docs/guides/frameworks.md").read_text(encoding="utf-8")
     assert (HERE / "flask/shop.py").read_text(encoding="utf-8") in guide
