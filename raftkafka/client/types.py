@@ -22,7 +22,7 @@ UNKNOWN_OFFSET: Final = -1
 
 
 class TopicPartition(NamedTuple):
-    """A partition as a user names it. On the wire the topic's id stands in for the name (KIP-516)."""
+    """A partition, named by its topic and its number."""
 
     topic: str
     partition: int
@@ -55,7 +55,7 @@ class BatchMetadata(NamedTuple):
 
 
 class ConsumerRecord(NamedTuple):
-    """One record as `async for` gives it; `timestamp_ms` in milliseconds since the epoch, UTC."""
+    """One record, as `run`, `batch` and `async for` give it. `timestamp_ms` counts from the epoch, in UTC."""
 
     topic: str
     partition: int
@@ -149,11 +149,14 @@ class RecordsLostError(ApiError):
 
 
 class NotRunningError(RaftKafkaError):
-    """The client has not been started, or was stopped."""
+    """The client has not been started, or was stopped. Use it inside `async with`."""
 
 
 class WrongThreadError(RaftKafkaError):
-    """The call comes from another thread, event loop or process than the one that runs the client. It has no effect."""
+    """The call comes from another thread, event loop or process than the one that runs the client. It has no effect.
+
+    Use a `BlockingProducer`, or `loop.call_soon_threadsafe`.
+    """
 
 
 class NothingToReadError(RaftKafkaError):
@@ -161,7 +164,10 @@ class NothingToReadError(RaftKafkaError):
 
 
 class NotReachableError(RaftKafkaError):
-    """No broker answered; the message says which were asked and why each failed."""
+    """No broker answered. The message says which were asked and why each failed.
+
+    Check `bootstrap_servers` and the brokers' `advertised.listeners`.
+    """
 
 
 class AuthenticationFailedError(ApiError):

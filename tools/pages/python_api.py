@@ -64,6 +64,8 @@ _HIDDEN: Final = re.compile(
     r"|DescribeClusterResponse\.(awaits_migration|throttle_time_ms)"
     r"|KafkaContainer\.(boot_command|security_protocol_map|tc_start|tmpfs)"
 )
+_OF_SYNTAX: Final = ("__aexit__", "__exit__", "__aiter__", "__anext__")
+"""These special methods are shown if they have a docstring."""
 _WIDTH: Final = 100
 
 
@@ -116,7 +118,7 @@ def _is_error(each: Definition) -> bool:
 def _class(owner: Definition, imports: list[str]) -> Iterator[str]:
     """A block with the constructor, the fields and the methods that have no docstring. Each other method gets a heading."""
     found = members(owner)
-    public = [each for name, each in found.items() if name[0] != "_" and not _HIDDEN.fullmatch(f"{owner.name}.{name}")]
+    public = [each for each in found.values() if _is_public(owner, each)]
     is_built = bool(imports) and owner.name not in _NOT_BUILT and not _is_error(owner)
     is_enum = any(name.endswith("Enum") for name in base_names(owner))
     start = found.get("__init__") or (found.get("__call__") if "Protocol" in base_names(owner) else None)
@@ -139,9 +141,15 @@ def _class(owner: Definition, imports: list[str]) -> Iterator[str]:
     yield "\n".join(f"- `{each.name}`: {each.note}" for each in public if each.note)
     for each, node in methods:
         if each.docstring:
-            yield f"#### {owner.name}.{each.name}"
+            yield f"#### `{owner.name}.{each.name}`"
             yield _block([_signature(each, node)])
             yield _prose(each.docstring)
+
+
+def _is_public(owner: Definition, member: Definition) -> bool:
+    if member.name in _OF_SYNTAX:
+        return bool(member.docstring)
+    return not member.name.startswith("_") and not _HIDDEN.fullmatch(f"{owner.name}.{member.name}")
 
 
 def _field(field: Definition, *, with_default: bool) -> str:

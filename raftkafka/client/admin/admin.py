@@ -82,9 +82,10 @@ class Admin(
     TransactionAdministration,
     UpkeepAdministration,
 ):
-    """Use `async with Admin(...)`, or `start` and `stop`. Every call takes at most `default_api_timeout_ms`.
+    """Manages topics, groups, configs, users, ACLs, transactions, brokers, links and backups.
 
-    `options` are those of `client.connection.security.SecurityOptions`: TLS and logins, named as in Kafka's Python clients.
+    Use `async with Admin(...)`, or `start` and `stop`. A call takes at most `default_api_timeout_ms`, unless it says
+    otherwise. `options` are the `SecurityOptions` for TLS and logins.
     """
 
     def __init__(

@@ -32,6 +32,9 @@ class UpkeepAdministration(ControllerCalls):
     async def balance_cluster(self, *, throttled_rate: int = 0, validate_only: bool = False) -> AlterUpkeepResponse:
         """Start to even out replicas, bytes and leaders, and return the plan.
 
+        The controller works towards this goal by itself, and `describe_upkeep` shows the progress. With `validate_only`,
+        nothing changes. This call, `drain_brokers` and `remove_brokers` are retried after a failover.
+
         Raises ApiError: BROKER_NOT_AVAILABLE (a broker is down), UNSUPPORTED_VERSION.
         """
         return await self._alter_upkeep("BALANCE", (), throttled_rate, validate_only)

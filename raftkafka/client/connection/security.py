@@ -17,11 +17,17 @@ if TYPE_CHECKING:
 
 
 class SecurityOptions(TypedDict, total=False):
-    """`security_protocol` is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.
+    """The keyword arguments of every client for TLS and logins. They have kafka-python's names.
 
-    TLS trusts the CAs in `ssl_cafile`, by default the system's. `ssl_certfile` and `ssl_keyfile` hold the client
-    certificate. `ssl_context` replaces all other `ssl_` options. `sasl_mechanism` is SCRAM-SHA-512 (the default),
-    SCRAM-SHA-256, PLAIN or OAUTHBEARER, which uses `sasl_oauth_token_provider` instead of a user name and password.
+    `security_protocol` is PLAINTEXT (the default), SSL, SASL_PLAINTEXT or SASL_SSL.
+
+    TLS trusts the CAs in `ssl_cafile`, by default the system's, and checks the broker's host name unless
+    `ssl_check_hostname` is False. `ssl_certfile` and `ssl_keyfile` hold the client certificate, and `ssl_password`
+    decrypts its key. `ssl_context` replaces all other `ssl_` options.
+
+    `sasl_mechanism` is SCRAM-SHA-512 (the default), SCRAM-SHA-256, PLAIN or OAUTHBEARER. The last one calls
+    `sasl_oauth_token_provider` instead of using a user name and password. That function is called for each login, so it
+    should keep its token. If it raises, that connection fails, and the client tries again.
     """
 
     security_protocol: str

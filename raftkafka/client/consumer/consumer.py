@@ -61,28 +61,44 @@ _ISOLATION_LEVELS: Final[Mapping[str, int]] = {"read_uncommitted": 0, "read_comm
 
 
 class Consumer(Reading):
-    """Use `async with Consumer(...)`, or `start` and `stop`, inside a running event loop; one task reads at a time.
-
-    Names and defaults are Kafka's; times are in milliseconds and sizes in bytes. A record is done when the code that
-    received it comes back without an exception: its handler returns, its `batch` block ends, or the same `async for` asks
-    for the next record. Only done records are committed. `poll` is Kafka's low-level call, whose records are done at the
-    next read. So are those of `poll_values`, which is several times faster, and of the undecoded `poll_batches`.
-
-    If `client_rack` matches a `broker.rack` and the brokers have a `replica.selector.class`, the consumer reads from
-    the replica in that rack (KIP-392). All assignors except `roundrobin` prefer partitions with a replica in the
-    member's rack, as long as the assignment stays balanced (KIP-881).
-
-    `busy_poll_us` is how many microseconds the client polls for an imminent response before the loop sleeps; 0 disables
-    this.
-
-    `options` configure TLS and logins; see `client.connection.security.SecurityOptions`.
+    """An asyncio consumer. Use `async with Consumer(...)`, or `start` and `stop`, inside a running event loop.
 
     With a `group_id`, the consumer can `subscribe` and share the topics' partitions with the other members. With
-    `assign`, the group only stores its offsets. A handler may block the event loop for up to `max_poll_interval_ms`: a
-    thread keeps the session alive meanwhile.
+    `assign`, the group only stores its offsets. One task reads at a time. A reader lets the event loop run every 2 ms,
+    so commits, rebalances and sends go on during a backlog.
 
-    With `group_protocol="consumer"` (KIP-848), the coordinator assigns the partitions with `group_remote_assignor`
-    (`uniform` or `range`), and sets the session timeout and the heartbeat interval.
+    A record is *done* when the code that received it comes back without an exception: its handler returns, its `batch`
+    block ends, or the same `async for` asks for the next record. Only done records are committed.
+
+    The consumer's *outputs* are the sends of its reading task, of its handlers, and of the tasks and threads that inherit
+    their context. A send without a consumer in its context, as under `run_in_executor`, is an output of every consumer
+    and job of the process that has records at that moment. So is a `send_and_wait` that was cancelled. No commit passes
+    a record until its outputs are acknowledged, or the program has seen their failure through the future and has gone on
+    without an exception. After a lost output, the next read begins at the last commit. A `seek` replaces that point if
+    it goes behind it, or if nothing was read since.
+
+    Most settings have Kafka's names and defaults, and sizes are in bytes. Those that `Producer` has too mean the same.
+
+    - `auto_offset_reset` is "earliest", "latest" or "none". "latest" applies if the group has no offset, after a `seek`
+      outside the log, and to a position beyond its end. If retention has deleted the next record, or the topic was
+      created again without a committed offset, the consumer reads from the first record that is left, and logs a warning.
+    - `isolation_level="read_committed"` hides open and aborted transactions.
+    - `enable_auto_commit` commits the done records every `auto_commit_interval_ms`, and when the consumer stops.
+    - `max_poll_records` limits a `poll` or `batch`.
+    - The broker waits up to `fetch_max_wait_ms` for `fetch_min_bytes`. `fetch_max_bytes` limits a fetch, and
+      `max_partition_fetch_bytes` each of its partitions. `check_crcs` verifies the checksums.
+    - `default_api_timeout_ms` limits a call such as `commit` or `end_offsets`.
+    - The group removes a member that sends no heartbeat for `session_timeout_ms`. It sends one every
+      `heartbeat_interval_ms`, from a thread if your code blocks the event loop. The consumer leaves the group if it
+      does not read for `max_poll_interval_ms`.
+    - `group_instance_id` makes the member static, so that a restart causes no rebalance.
+    - `partition_assignment_strategy` names "range", "roundrobin", "sticky" or "cooperative-sticky", in order of preference.
+    - With `group_protocol="consumer"` (KIP-848), the coordinator assigns the partitions instead, with
+      `group_remote_assignor` ("uniform" or "range"). It also sets the session timeout and the heartbeat interval.
+    - If `client_rack` matches a `broker.rack` and the brokers have a `replica.selector.class`, the consumer reads from
+      the replica in that rack (KIP-392). All assignors except "roundrobin" prefer partitions with a replica in the
+      member's rack, as long as the assignment stays balanced (KIP-881).
+    - `exclude_internal_topics` keeps internal topics out of a subscription by pattern.
     """
 
     def __init__(
@@ -264,7 +280,7 @@ class Consumer(Reading):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Like `stop`. After an exception, the last commit may take at most 10 s."""
+        """Leaving `async with` calls `stop`. After an exception, the last commit may take at most 10 s."""
         self._is_entered = False
         try:
             site = CallSite.here()._replace(exception=error)
@@ -352,9 +368,15 @@ class Consumer(Reading):
 
         If the code that has received the current records calls this, they become done. In an `except` or `finally`
         block that handles an exception, and in a task or thread that this code has started, they are committed only if
-        they become done later. So are records whose outputs are in an open transaction.
+        they become done later. So are records whose outputs are in an open transaction. A call through
+        `asyncio.shield` or `wait_for` counts as the receiver's own. A loop's last record stays current after the loop,
+        but those of a failed handler or block do not. A periodic commit in another task covers only done records.
 
-        The commit is final: only a seek, or offsets that the program gives, go behind it.
+        Offsets that you pass are stored even during an exception. To skip failed records, commit the last one's offset
+        plus one, or `seek` there.
+
+        The commit is final, even if its outcome is unknown: only a seek, or offsets that you pass, go behind it.
+        A commit that waits during a rebalance leaves out the partitions that were revoked.
 
         Raises:
             RecordsLostError: records that the reader has sent have failed, and no future has passed that on.

@@ -87,6 +87,7 @@ class Positions(ABC):
             state.buffered.end_run()
 
     def resume(self, *partitions: TopicPartition) -> None:
+        """Fetch and return these paused partitions again."""
         for partition in partitions:
             self._fetcher.resume(self._state(partition))
         self._fetcher.found()

@@ -76,7 +76,14 @@ class Reading(Positions):
 
         Up to `concurrency` partitions are handled at once, each in its order. A record is done when its handler
         returns, and only done records are committed. A handler that is not a coroutine function runs in a thread.
-        If the handlers have filled half of a producer's buffer, the next one waits for the acknowledgements.
+        Each call has its own context variables.
+
+        If the handlers have filled half of a producer's buffer, the next one waits for the acknowledgements. `send` cannot
+        wait, so each running handler may overdraw the buffer by 64 MiB. Beyond that it raises BufferFullError.
+
+        A rebalance waits for the handlers of the partitions that move, for up to `max_poll_interval_ms`. After that,
+        another member may run the same record. `stop`, `sys.exit` and a cancellation interrupt the handlers, and their
+        records are read again. At the exit, Python waits for a thread that a handler has started, but not for a handler.
 
         Raises what a handler or `poll` raises, once the running handlers have finished. The next read begins with the
         record that has failed. After a RecordsLostError, the next read begins at the last commit.
@@ -173,6 +180,7 @@ class Reading(Positions):
 
         Leaving the block normally makes the records done, and only done records are committed. After an exception or a
         cancellation, they are read again. A read first waits for room in the producers that earlier blocks have used.
+        A block may overdraw a producer's buffer as a handler of `run` may. If that is not enough, lower `max_records`.
 
         Raises like `poll`. After a RecordsLostError, the next read begins at the last commit.
         """
@@ -241,6 +249,8 @@ class Reading(Positions):
         """Return up to `max_records` records (default `max_poll_records`), waiting up to `timeout_ms` for the first.
 
         This is Kafka's low-level call: the next read makes the records done, whether they were processed or not.
+        A poll also makes the last record of a loop done. Any task's `commit` covers the polled records. So does the
+        consumer's end, unless an exception causes it, or `stop` runs in another task before the polling task has returned.
 
         Raises:
             ApiError: OFFSET_OUT_OF_RANGE with auto_offset_reset "none", CORRUPT_MESSAGE, or another broker error. All
@@ -264,7 +274,7 @@ class Reading(Positions):
 
     @notes_reader
     async def poll_values(self, timeout_ms: int = 0) -> list[Values]:
-        """Return all buffered values, waiting up to `timeout_ms` for the first. Raises like `poll`."""
+        """Like `poll`, but several times faster: it returns all buffered values, without keys or headers."""
 
         def take() -> list[Values]:
             taken = [self._read(state, state.buffered.take_values) for state in self._readable()]
@@ -283,9 +293,11 @@ class Reading(Positions):
         return await self._poll(take, timeout_ms)
 
     def __aiter__(self) -> AsyncIterator[ConsumerRecord]:
-        """A record is done when the same loop asks for the next one. A new loop begins with the undone record.
+        """`async for record in consumer` waits indefinitely for each record, and ends when the consumer stops.
 
-        The loop waits indefinitely, and ends when the consumer stops. It raises like `poll`.
+        A record is done when the same loop asks for the next one. After `break` or an exception, the next read begins with
+        the undone record. The loop raises like `poll`, or ValueError if another `async for`, `batch` or `run` has taken
+        over its record.
         """
         if not self._running:
             return self  # `__anext__` ends the loop
@@ -294,7 +306,7 @@ class Reading(Positions):
 
     @inspect.markcoroutinefunction
     def __anext__(self) -> Coroutine[Any, Any, ConsumerRecord]:
-        """Read on: the previous record is done, even if a loop has left it undone. Waits and raises like a loop."""
+        """`await anext(consumer)` reads on: the previous record is done, even if a loop has left it undone."""
         iteration = self._current
         if (
             type(iteration) is Iteration

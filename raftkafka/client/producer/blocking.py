@@ -32,16 +32,25 @@ _RECORD: Final = Subject.RECORD
 
 
 class BlockingProducer:
-    """Takes the arguments of `Producer`, except `transactional_id`. Any thread may call it, also after a fork.
+    """A producer for code without asyncio. Any thread may call it, also after a fork.
 
-    It connects at the first `send` of each process, and flushes when the process exits. To learn of failures before
-    that, call `result()` of the futures, or use `with`.
+    It takes the settings of `Producer`, except `transactional_id`, and `busy_poll_us` is 0 by default. It needs up to
+    about three times the processor time of a `Producer`, and more with a callback for each record. Callbacks run in the
+    producer's thread, and must not block.
 
-    A logging handler may call it. The producer's lines about its own connections are then not sent, since each could
-    cause another one.
+    It connects at the first `send` of each process, and flushes when the process exits, where it can only print a loss.
+    To learn of failures before that, call `flush` or `result()` of the futures, or use `with`.
 
-    In the master process of uWSGI, each `send` waits for its record, for up to 10 s, and then disconnects. In a process
-    of a `multiprocessing.Pool`, which is killed without notice, each `send` waits for its record and raises its failure.
+    - A logging handler may call it. The producer's lines about its own connections are then not sent, since each could
+      cause another one. To keep handlers out of its thread, it wraps the record factory of `logging`.
+    - A fork after the first `send` causes Python's `DeprecationWarning` about threads. The producer's thread pauses for
+      the fork, and the child starts its own.
+    - In the master process of uWSGI, each `send` waits for its record, for up to 10 s, and then disconnects, because a
+      thread could block the forked workers.
+    - In a daemonic process, such as one of a `multiprocessing.Pool` or a Celery worker, each `send` waits for its record
+      and raises its failure, because the parent kills such a process. To send many records at once there, use a `Producer`.
+    - `os._exit(0)`, with which RQ ends a job, flushes too. After a loss, it prints the error and exits with 1. For this,
+      importing the class wraps `os._exit`.
     """
 
     def __init__(self, bootstrap_servers: str | Sequence[str] = "localhost:9092", **settings: Any) -> None:
@@ -156,7 +165,7 @@ class BlockingProducer:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """After an exception, the flush ends once it has made no progress for 10 s. Raises like `stop`."""
+        """Leaving `with` calls `stop`. After an exception, the flush ends once it has made no progress for 10 s."""
         self._stop(error, is_orderly=error is None)
 
     def _send(

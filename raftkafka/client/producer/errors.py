@@ -23,7 +23,12 @@ class ProducerFencedError(FatalProducerError):
 
 
 class CommitUnknownError(ApiError):
-    """The coordinator did not say whether the transaction is committed. Do not run it again before that is known."""
+    """The coordinator did not say whether the transaction is committed. Do not run it again before that is known.
+
+    Call `commit_transaction` again. If the producer has been fenced meanwhile, that fails: look for the transaction's records
+    with a `read_committed` consumer, or check the group's offsets. A consumer reads on as if the transaction were
+    committed, and goes back if the producer cannot confirm that.
+    """
 
 
 class TransactionStateError(RaftKafkaError):

@@ -72,24 +72,35 @@ _watching: Final = WATCHING.get
 
 
 class Producer(Transactional):
-    """Use `async with Producer(...)`, or `start` and `stop`, inside a running event loop.
+    """An asyncio producer. Use `async with Producer(...)`, or `start` and `stop`, inside a running event loop.
 
-    Names and defaults are Kafka's; times are in milliseconds and sizes in bytes. Two defaults differ to suit Python.
+    Most settings have Kafka's names and defaults, and sizes are in bytes. Two defaults differ to suit Python.
     `linger_ms` is 0, because records sent in one loop iteration or while a request is in flight are batched anyway.
-    `batch_size` is 131072 instead of 16384, to spread the fixed cost of a batch over more records; 0 disables batching.
+    `batch_size` is 131072 instead of 16384, to spread the fixed cost of a batch over more records.
 
+    - `bootstrap_servers` has the addresses of one or more nodes. `client_id` names the client in logs and quotas.
     - `acks` is 0, 1, -1 or "all".
-    - `enable_idempotence` needs acks=all and at most 5 requests in flight per connection. The default, None, enables it
-      unless those settings conflict (KIP-679).
+    - `enable_idempotence` needs acks=all and a `max_in_flight_requests_per_connection` of at most 5. The default,
+      None, enables it unless those settings conflict (KIP-679).
+    - `transactional_id` identifies the producer across restarts. With one, records can be sent only inside a
+      transaction. The brokers abort a transaction that exceeds `transaction_timeout_ms` and fence its producer.
     - `compression_type` is none, gzip, snappy, lz4 or zstd. A batch is compressed when it is sent; until then its
       uncompressed size counts.
-    - `partitioner` maps `(key, partition count)` to a partition.
+    - `linger_ms` is the time to wait for a batch to reach `batch_size`. A size of 0 sends each record separately.
+    - `max_request_size` limits a request, and therefore a record. `buffer_memory` limits the unacknowledged records.
+    - `delivery_timeout_ms` limits the delivery of a record with all retries, `request_timeout_ms` one request, and
+      `connect_timeout_ms` the opening of a connection.
+    - `max_block_ms` limits the wait for a topic's metadata, and for buffer space in `send_and_wait` and `send_batch`.
+    - `retry_backoff_ms` is the first delay between retries, and `retry_backoff_max_ms` the longest.
+    - `metadata_max_age_ms` is the interval between metadata refreshes.
+    - `allow_auto_create_topics` asks the brokers to create a missing topic on first use.
     - `busy_poll_us` is how many microseconds the client polls for an imminent response before the loop sleeps; 0
       disables this.
-    - `options` configure TLS and logins; see `client.connection.security.SecurityOptions`.
+    - `partitioner` maps `(key, partition count)` to a partition. A custom one is slower than the default, murmur2.
+    - `options` are the `SecurityOptions` for TLS and logins.
 
-    A `transactional_id` identifies the producer across restarts. With one, records can be sent only inside a
-    transaction. The brokers abort a transaction that exceeds `transaction_timeout_ms` and fence its producer.
+    A failed record is *lost* unless the program uses its future: by `await`, `result()`, `exception()` or a callback.
+    Each record counts by itself. `stop` and the end of `async with` report losses, but a killed process does not.
     """
 
     __slots__ = ("_loop", "_routes", "_thread")
@@ -279,7 +290,11 @@ class Producer(Transactional):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """After an exception, the flush ends once it has made no progress for 10 s. Raises like `stop`."""
+        """Leaving `async with` calls `stop`.
+
+        After an exception or a cancellation, the flush ends once it has made no progress for 10 s. A loss is then logged,
+        and added to that exception as a note.
+        """
         if error is None:
             self._earlier_exception = sys.exception()
             await self.stop()
@@ -375,6 +390,12 @@ class Producer(Transactional):
 
         With `delay` (a timedelta, or seconds) or `at` (a datetime with a time zone), the record waits in the topic
         `__schedule.TOPIC`, and the broker delivers it when it is due. The future then tells where the record waits.
+        The delay counts from the producer's clock, and a time in the past is due at once. The key or `partition` chooses
+        the partition as usual, and the time of the delivery replaces `timestamp_ms`.
+
+        The producer creates a missing schedule within `max_block_ms`, even with automatic creation off. It needs WRITE on
+        both topics, and CREATE on a missing schedule. If an ordinary topic has the schedule's name, the record fails
+        with INVALID_TOPIC_EXCEPTION.
 
         Raises:
             BufferFullError: `buffer_memory` is full; the record was not accepted.
@@ -546,7 +567,10 @@ class Producer(Transactional):
         self._check_running()
 
     async def flush(self) -> None:
-        """Send all buffered records without lingering, and wait until each is acknowledged or has failed."""
+        """Send all buffered records without lingering, and wait until each is acknowledged or has failed.
+
+        This is cheaper than awaiting each future. It does not raise the failures, which the futures or `stop` report.
+        """
         if self._running:
             self._thread.check()
         await self._awaiting_metadata.empty.wait()

@@ -29,7 +29,12 @@ class Transactional(ABC):
         """Make the records sent inside `async with producer.transaction():` atomic for `read_committed` consumers.
 
         The transaction commits at the end of the block, and aborts if the block raises. A producer has one transaction
-        at a time.
+        at a time, which may outlast the handlers, blocks or loops that send in it.
+
+        After an abort, a consumer resumes at the first record that has sent in the transaction. With
+        `enable_auto_commit=False`, it resumes after the last commit, because the program may have collected records.
+        They are not read again if the program repeats the transaction, with records and their offsets, before its next
+        read. Until that read, no other commit passes them. To skip them, `seek` behind them after the abort.
 
         Raises, on entering or leaving the block:
             TransactionAbortedError: nothing is committed; run the block again.
@@ -115,7 +120,9 @@ class Transaction:
         """Call `send_offsets` with the consumer's positions, as `Consumer.commit` chooses them.
 
         In a handler of `run` or a `batch` block, they include its own records. After an abort there, they do so only
-        if this transaction has sent records again.
+        if this transaction has sent records again. In a handler, they omit the partitions of the other running handlers.
+        During an exception, they omit the current records, which are committed outside the transaction once they are done.
+        The call waits for the consumer's outputs through other producers too.
         """
         await _send_offsets(self._producer._needed(), None, consumer)
 

@@ -1,4 +1,8 @@
-"""Avro schemas. Apache Avro's library validates them and decides their compatibility."""
+"""Avro schemas. Apache Avro's library validates them and decides their compatibility.
+
+Unlike Confluent's registry, this one also refuses a field whose aliases match two written fields, and another logical
+type or scale (`avro_units`). A schema may have comments, which are not stored.
+"""
 
 from __future__ import annotations
 

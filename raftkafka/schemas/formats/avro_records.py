@@ -4,6 +4,9 @@ Apache Avro's library reads and writes the values. The walk through the schema i
 library's own ignores the size of the result, fails for a date out of range, and rounds decimals without notice.
 Unions are unwrapped, unless `avro_unions` has to name the branch.
 Bytes are strings of the code points 0 to 255, as in Avro's JSON encoding.
+
+A record of the schema "bytes" has no length prefix, as in Confluent's serializers. Release 0.4.0 wrote one, and such a
+record is shown without it, and with a doubt.
 """
 
 from __future__ import annotations

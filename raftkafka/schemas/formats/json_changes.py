@@ -2,6 +2,11 @@
 
 The rules are Confluent's: they compare keyword by keyword, and a property may become required if it has a default.
 Further rules refuse the changes that Confluent's let pass although they break a reader.
+
+They refuse a new `type` or standard `format`, a newly required property that is not declared, and a `oneOf` operand that
+may overlap another. They also refuse a narrower `if`, `contains`, `propertyNames` or `patternProperties`, and a change
+beside `unevaluatedProperties` whose effect cannot be compared. Unlike Confluent's, they allow a wider `enum` or `const`,
+`{}` for `items` or `additionalProperties`, and a relaxed tuple.
 """
 
 from __future__ import annotations

@@ -2,6 +2,11 @@
 
 Invariant: in the stored text and in the served descriptor, each message has the index that it had for the sender.
 `protobuf_indexes` tells how senders count.
+
+Text is stored without comments and with fully qualified type names. A text that Confluent accepts and protoc refuses is
+stored as it was sent (`protobuf_repair`), but every type must be defined. A schema may import `google/protobuf/*`,
+`google/type/*` and Confluent's `meta`, `decimal` and `variant` files without a reference. Confluent's options and the
+well-known types need no import either.
 """
 
 from __future__ import annotations

@@ -1,6 +1,10 @@
 """Decides whether a reader's Protobuf schema can read the messages of a writer's, by Confluent's rules.
 
 Fields match by number and messages by name. Names of fields, enums and services do not reach the wire, so they may change.
+
+Unlike Confluent's, the rules refuse a field that changes its type as it enters or leaves a `oneof`, two merged `oneof`s,
+a renamed `oneof` that loses a field, and a repeated number that becomes a single one. They allow a field to leave a
+`oneof`. As there, a field may become required.
 """
 
 from __future__ import annotations

@@ -3,6 +3,14 @@
 Clients count in two ways. Java counts the `message` blocks of a text. Python and .NET count the messages of a descriptor,
 where protoc also puts one for each map and each group, at the place of its field. These are the implicit messages.
 Both counts agree if the implicit messages come last, so the registry stores and serves its schemas in that order.
+
+The registry keeps the indexes of the form that was registered, so a text and its descriptor are two schemas if a map or a
+group precedes a nested message. A lookup does not tell which message will be sent, so it then fails for producers of
+top-level messages too. `use.latest.version=true` gives a producer the id of the text, which is safe only for those.
+
+Release 0.4.0 stored both forms as one text. Such a version is found in both forms, so it can have records of both kinds,
+and Java misreads its nested messages from Python and .NET. A soft deletion of the version ends this, if the producer then
+restarts with `auto.register.schemas=true`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Protobuf records as JSON, and back. A record begins with the path of indexes that selects its message."""
+"""Protobuf records as JSON, and back. A record begins with the path of indexes that selects its message.
+
+A record without indexes, as KafkaJS writes it, is read as the schema's first message, or else as the only message that
+fits. If the indexes can name two messages, the record is read as the one that fits. If both fit, they are counted as the
+schema was registered. That leaves a doubt if release 0.4.0 stored the schema, or if it has groups.
+"""
 
 from __future__ import annotations
 

@@ -155,7 +155,12 @@ async def reading(state: State, call: Call, version: Version) -> Reading:
 
 
 async def check_new(state: State, call: Call, subject: str, schema: Schema) -> None:
-    """Apply `validateNewSchemas`. If it is not set, names are checked and defaults are not."""
+    """Apply `validateNewSchemas`. If it is not set, names are checked and defaults are not.
+
+    An invalid Avro name passes if the subject's latest version or a reference already has it. `false` allows any namespace,
+    such as the `db-main.shop` that a connector derives from a server's name, and `true` ignores the latest version.
+    Captured and imported schemas are not checked. `normalize` checks the defaults too.
+    """
     wanted = state.config(subject).get("validateNewSchemas")
     if wanted is False:
         return

@@ -307,7 +307,7 @@ def test_a_forked_child_sends_only_its_own_records(running, topic):
         producer.send(TOPIC, b"parent")
     """
     done = run(running, topic, program)
-    (warning,) = done.stderr.splitlines()  # Python's own, as docs/reference/python-client.md says
+    (warning,) = done.stderr.splitlines()  # Python's own, as the docstring of BlockingProducer says
     assert (done.returncode, "is multi-threaded, use of fork()" in warning) == (0, True)
     assert values(running, topic) == [b"buffered", b"child-1", b"child-2", b"connects", b"parent"]
 

@@ -17,7 +17,7 @@ from raftkafka.client.admin import offset_resets
 from tests.support.paths import ROOT
 
 CODE = client.ErrorCode.REQUEST_TIMED_OUT
-PAGE = ROOT / "docs" / "reference" / "python-client.md"
+PAGE = ROOT / "docs" / "reference" / "python-api.md"
 
 
 def classes_in(hint: object) -> set[type]:
@@ -44,22 +44,29 @@ def test_every_class_in_the_arguments_of_admin_is_exported():
     assert not needed - set(exported.values())
 
 
-def test_the_page_explains_exactly_the_exported_exceptions():
-    explained = set(re.findall(r"`(\w+Error)`", PAGE.read_text(encoding="utf-8"))) - {"TypeError", "ValueError"}
-    assert explained == {name for name in client.__all__ if name.endswith("Error")}
+def section(name: str) -> tuple[str, str]:
+    """The first block under a heading of the page, and the text from there to the next heading."""
+    found = re.search(
+        rf"^### {name}\n\n```text\n(.*?)```(.*?)^#", PAGE.read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL
+    )
+    return found[1], found[2].strip()
+
+
+def test_the_page_explains_every_exported_exception():
+    assert not [name for name in client.__all__ if name.endswith("Error") and not section(name)[1]]
 
 
 @pytest.mark.parametrize("name", ["Producer", "Consumer", "ShareConsumer", "Admin"])
 def test_the_page_lists_every_setting_with_its_default(name):
-    rows = dict(re.findall(r"^\| `(\w+)` \| ([^|]*)\|", PAGE.read_text(encoding="utf-8"), re.MULTILINE))
-    if name == "ShareConsumer":  # the second column has the option of `rk worker`
-        workers = (PAGE.parents[1] / "guides" / "workers.md").read_text(encoding="utf-8")
-        rows |= dict(re.findall(r"^\| `(\w+)` \|[^|]*\| ([^|]*)\|[^|]*\|$", workers, re.MULTILINE))
+    """The generator reads the source, and this test the class that runs."""
+    rows = dict(re.findall(r"^    (\w+): (.*),$", section(name)[0], re.MULTILINE))
+    explained = section(name)[1] + section("Producer")[1] + section("Consumer")[1]
     for parameter in inspect.signature(getattr(client, name)).parameters.values():
         if parameter.name not in {"connect", "random", "clock", "options"}:  # the first three are for the simulator
             assert parameter.name in rows
+            assert f"`{parameter.name}" in explained
             if isinstance(parameter.default, int):
-                assert f"`{parameter.default}`" in rows[parameter.name], parameter.name
+                assert rows[parameter.name].endswith(f" = {parameter.default}"), parameter.name
 
 
 def test_every_error_can_be_pickled():

@@ -9,6 +9,8 @@ class CommitFailedError(ApiError):
     """The group has rebalanced without this consumer, and other members may own its partitions.
 
     The next poll rejoins. The records since the last commit will be read again, by this consumer or another.
+
+    If this recurs, raise `max_poll_interval_ms` or lower `max_poll_records`.
     """
 
 
@@ -17,4 +19,4 @@ class RebalanceInProgressError(ApiError):
 
 
 class FencedInstanceIdError(ApiError):
-    """Another consumer joined with the same `group_instance_id`, so this one is permanently fenced (KIP-345)."""
+    """Another consumer joined with the same `group_instance_id` (KIP-345). This one is fenced for good, so stop it."""
