@@ -15,6 +15,7 @@ import pytest
 
 from tests.compatibility import facts, shown
 from tests.compatibility.readers import commands, http, metrics, package, settings
+from tests.support.paths import ROOT
 from tests.support.release import PREVIOUS_RELEASE, check_out
 
 Reader = Callable[[], Iterator[tuple[str, str]]]
@@ -92,3 +93,10 @@ def test_no_fact_has_changed_or_gone_without_a_reason(previous: Path, read: Read
 
     found = facts.difference(old, facts.collected(read()))
     assert found.broken == CHANGED.get(read, {}).keys(), found
+
+
+@pytest.mark.parametrize("read", PROMISED, ids=lambda read: read.__module__.rpartition(".")[2])
+def test_the_docs_still_show_what_they_have_promised(previous: Path, read: Reader) -> None:
+    """These facts have no list, so the next release would be free to drop one that today's docs omit."""
+    present = facts.collected(read())
+    assert PROMISED[read](present, previous) - PROMISED[read](present, ROOT) == set()
