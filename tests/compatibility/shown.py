@@ -31,6 +31,10 @@ _ATTRIBUTE: Final = re.compile(r"(?:\.|`|`await )(\w+)(?=[^\w.=-]|\.\w+\()")
 _WORD: Final = re.compile(r"\w+")
 _BUCKET: Final = re.compile(r'(\w+)_bucket{le="([^"]+)"}')
 _IF_NAMED: Final = ("extra", "fixture", "variable")
+_FAMILY: Final = re.compile(r"`([A-Z_]+_)\*`")
+"""`OTEL_*` names every variable with that prefix."""
+_NAMED_IN_HELP: Final = ("SIGNAL",)
+"""The manual refers to the `--help` of Kafka's scripts, which names these variables."""
 _FACT: Final = re.compile(
     r"(?P<owner>\w+)(?:\.(?P<member>\w+))?(?:\(\**(?P<parameter>\w+).*| is a (?P<base>\w+)| compares)?"
 )
@@ -147,6 +151,12 @@ def metrics(found: Facts, checkout: Path) -> set[str]:
 
 def package(found: Facts, checkout: Path) -> set[str]:
     """The facts of the package, except the extras, fixtures and variables that the docs of a checkout do not name."""
-    words = set(_WORD.findall(f"{code_in(checkout)} {_api_page(checkout)}"))
+    code = f"{code_in(checkout)} {_api_page(checkout)}"
+    words = {*_WORD.findall(code), *_NAMED_IN_HELP}
+    prefixes = tuple(_FAMILY.findall(code))
     parts = {name: name.partition(" ") for name in found}
-    return {name for name, (kind, _, word) in parts.items() if kind not in _IF_NAMED or word in words}
+    return {
+        name
+        for name, (kind, _, word) in parts.items()
+        if kind not in _IF_NAMED or word in words or word.startswith(prefixes)
+    }

@@ -9,7 +9,7 @@ pytestmark = pytest.mark.core
 PAGE = """
 `Copier` has `copy`, which takes `speed`, and is in no hurry. `help(Mover)` lists all methods.
 `raftkafka.files.read(path)` raises `CopyError`.
-`COPY_TO` names the target, and `copy_seconds_bucket{le="0.25"}` counts the quick copies.
+`COPY_TO` names the target, `TAPE_*` the tape, and `copy_seconds_bucket{le="0.25"}` counts the quick copies.
 
 ```python
 from raftkafka.client import Copier
@@ -125,6 +125,7 @@ def test_an_import_counts_if_the_docs_show_its_module_and_its_name(checkout, sta
         (shown.metrics, "copy_seconds up to 0.5", "bucket", False),
         (shown.package, "script hurry", "installed", True),
         (shown.package, "variable COPY_TO", "read", True),
+        (shown.package, "variable TAPE_WIDTH", "read", True),
         (shown.package, "variable HOME", "read", False),
     ],
 )
