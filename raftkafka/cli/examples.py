@@ -100,6 +100,7 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "rk export": ("rk export", "rk export --prefix shop."),
     "rk apply": ("rk apply cluster.yaml --dry-run", "rk apply cluster.yaml", "rk apply cluster.yaml --check"),
     "rk deploy": ("rk deploy kafka1.example.com kafka2.example.com kafka3.example.com --out cluster",),
+    "rk debug bundle": ("rk debug bundle", "rk debug bundle incident.tar.gz --deployment cluster --since 2h"),
     "rk certs client": ("rk certs client alice",),
     "rk certs node": ("rk certs node kafka1 kafka1.example.com 192.0.2.1",),
     "rk lint": ("rk lint server-1.properties server-2.properties server-3.properties",),

@@ -18,7 +18,7 @@ GROUPS: Final = {
     "Consumers and queues": ("group", "worker", "jobs"),
     "Configs and access": ("config", "user", "acl", "export", "apply"),
     "Install and run nodes": ("deploy", "broker", "certs", "lint", "pod"),
-    "Operate a cluster": ("cluster", "why", "reassign", "link", "bench"),
+    "Operate a cluster": ("cluster", "why", "debug", "reassign", "link", "bench"),
     "Back up and repair": ("backup", "rebuild", "log"),
     "Shell": ("completion", "man"),
 }

@@ -115,6 +115,7 @@ NOT_READ = {
     ("rk consume", "--output"),
     ("rk produce", "--report"),
     ("rk capture", "file"),
+    ("rk debug bundle", "archive"),
     ("rk link prepare-rollback", "--out"),  # only by the reader of finish-rollback
     ("rk lint", "--secret-file"),
     ("rk demo", "--directory"),

@@ -87,7 +87,9 @@ def _without_entry(text: str, key: str, entry: object) -> str:
     if not isinstance(entries, list) or entry not in entries:
         return text
     index, lines = entries.index(entry), text.splitlines(keepends=True)
-    for name, value in yaml.compose(text, yaml.SafeLoader).value:
+    top = yaml.compose(text, yaml.SafeLoader)
+    assert top is not None
+    for name, value in top.value:
         if name.value == key:
             del lines[value.value[index].start_mark.line : _last_line(value.value[index]) + 1]
     changed, others = "".join(lines), entries[:index] + entries[index + 1 :]
