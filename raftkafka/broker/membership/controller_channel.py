@@ -87,7 +87,7 @@ class ControllerChannel:
             return await self._controller.handle(request, caller, metered)
         leader = self._consensus.leader_id
         if leader is None or leader == self._consensus.node_id:
-            raise ApiError(ErrorCode.NOT_CONTROLLER, "no controller is elected at the moment")
+            raise ApiError(ErrorCode.NOT_CONTROLLER, "this node knows no controller at the moment")
         if caller is not None and (caller.kafka_version >= 0 or metered is not None):
             await in_slices(_check_forwardable, request)
         send = partial(self._send, leader, timeout_s=timeout_s, purpose=purpose)

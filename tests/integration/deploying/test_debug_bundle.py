@@ -24,7 +24,7 @@ from tests.support.rk_in_process import rk_in_process
 SETTINGS = """
 # the old password was PLANTEDcomment
 ssl.keystore.password=PLANTED/keystore
-listener.name.a.ssl.key.password=PLANTED key
+listener.name.a.ssl.key.password=PLANTED k\\u00e9y
 listener.name.a.plain.sasl.jaas.config=a.PlainLoginModule required \\
   user_alice="PLANTEDjaas";
 ssl.keystore.key=-----BEGIN PRIVATE KEY-----\\nPLANTEDinlinePLANTEDinline\\n-----END PRIVATE KEY-----
@@ -48,7 +48,7 @@ case "$*" in
   *) echo ActiveState=active ;;
 esac
 """
-IN_THE_LOG = ["PLANTED/keystore", "PLANTED key", "PLANTEDinlinePLANTEDinline", "PLANTEDsignaturePLANTED"] + [
+IN_THE_LOG = ["PLANTED/keystore", "PLANTED kéy", "PLANTEDinlinePLANTEDinline", "PLANTEDsignaturePLANTED"] + [
     f"PLANTED{each}"
     for each in [
         "jaas",
@@ -167,10 +167,11 @@ def test_a_bundle_has_all_nodes_and_no_secret_also_when_the_cluster_is_down(tmp_
     down = files_in(tmp_path / "down.tar.gz")
     assert "node 1 is ready" in down["node-1/journal.txt"]
     assert "ssl.keystore.password=[hidden]\n" in down["node-1/server.properties"]
+    assert "listeners=SASL_SSL://" in down["node-1/server.properties"]
     assert "ActiveState=active" in down["node-2/unit.txt"]
     for said in (down["missing.txt"], str(done)):
         assert all(each in said for each in ("No route to host", "the metrics of node 2", "status"))
 
     everything = "".join([str(done), *plain.values(), *down.values()])
     assert re.findall(".*PLANTED.*", everything) == []
-    assert [form for each in secrets for form in forms(each) if form[4:-4] in everything] == []
+    assert [form for each in secrets for form in forms(each) if form[2:-3] in everything] == []

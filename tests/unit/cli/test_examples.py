@@ -37,7 +37,7 @@ def test_it_is_a_command_line(path, example):
 
 HARMLESS = re.compile(
     r"rk \w+ (list|describe|show|status|check|verify|dump|generate|dead-letters|find-hanging|may-stop|salvage)\b.*"
-    r"|rk (up|broker|export|certs|lint|why|capture|bench|profile|man|topic create|backup now|log (repair|replay))\b.*"
+    r"|rk (up|broker|export|certs|lint|why|debug|capture|bench|profile|man|topic create|backup now|log (repair|replay))\b.*"
     r"|rk cluster elect-leaders.*|rk pod (start|join|leave).*|eval .*"
     r"|rk (consume(?!.*--group)|schema compatibility \S+$|group reset-offsets(?!.*--execute)).*"
 )

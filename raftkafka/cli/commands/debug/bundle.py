@@ -39,8 +39,8 @@ class Bundle:
 
     def add(self, name: str, text: str) -> None:
         """Of a long text only the last whole lines stay, because a secret that is cut would not be recognized."""
-        if len(text) >= FILE_BYTES_MAX:
-            text = text[-FILE_BYTES_MAX:].partition("\n")[2]
+        if len(content := text.encode(errors="replace")) >= FILE_BYTES_MAX:
+            text = content[-FILE_BYTES_MAX:].partition(b"\n")[2].decode()
             self.lacks(f"the beginning of {name}", f"a file has at most {FILE_BYTES_MAX >> 20} MiB")
         self._files[name] = text.removesuffix("\n") + "\n"
 

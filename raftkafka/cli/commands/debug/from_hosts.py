@@ -34,9 +34,9 @@ _UNIT_FACTS: Final = (
     "ActiveEnterTimestamp,InactiveEnterTimestamp,MemoryCurrent,MemoryMax,CPUUsageNSec,TasksCurrent,LimitNOFILE,DropInPaths"
 )
 _BUILD: Final = """
-bin=$(readlink -f "${0%/rk}")
+bin=$(readlink -e "${0%/rk}") || { echo "${0%/rk} leads to no build"; exit; }
 echo "installed: $bin"
-ls -l "${0%/bin/rk}/versions"
+ls -l "${0%/bin/rk}/versions" 2>&1
 find "$bin/.." -maxdepth 5 -name '*.dist-info' -printf '%f\\n' | sort
 "$0" --version 2>&1 || true
 """
@@ -94,7 +94,7 @@ class _Host:
         journal = ["journalctl", *(f"--unit={each}" for each in self._units), f"--since=-{since_s}s"]
         journal += ["--utc", "--output=short-iso-precise", "--no-pager"]
         # One byte more than fits, so that the bundle sees that the first line may be cut.
-        tail = f'set -o pipefail; "$@" | tail -c {FILE_BYTES_MAX + 1} | tr -c "\\\\t\\\\n -~" "?"'
+        tail = f'set -o pipefail; "$@" | tail -c {FILE_BYTES_MAX + 1}'
         commands = {
             f"{folder}/journal.txt": ["bash", "-c", tail, "bash", *journal],
             f"{folder}/unit.txt": ["systemctl", "show", f"--property={_UNIT_FACTS}", *self._units],
@@ -106,7 +106,7 @@ class _Host:
             if name not in bundle:
                 commands[name] = [RK, *words.split(), "--timeout-ms=5000", "--server-properties", self._properties]
         for name, command in commands.items():
-            with bundle.trying(name):
+            with bundle.trying(f"{name} over SSH"):
                 bundle.add(name, self._output(*command))
 
     def _learn_files(self) -> None:

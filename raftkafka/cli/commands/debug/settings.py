@@ -17,7 +17,7 @@ from raftkafka.settings.security_keys import SECURITY_KEYS, is_secret
 
 Pairs = Iterable[tuple[str, str]]
 
-_KNOWN: Final = frozenset({*BY_NAME, *SECURITY_KEYS, *SHAPING})
+_KNOWN: Final = frozenset({*BY_NAME, *SECURITY_KEYS, *SHAPING, "bootstrap.servers", "security.protocol", "client.id"})
 _LISTENER_PREFIX: Final = re.compile(r"^listener\.name\.[\w-]+\.((plain|scram-sha-\d+|oauthbearer|gssapi)\.)?")
 _KEY: Final = re.compile(r"[a-z][a-z0-9_-]*(\.[a-z0-9_-]+)+")
 _UNKNOWN_SECRET_MIN: Final = 8
@@ -37,7 +37,7 @@ def learn_settings(pairs: Pairs, secrets: Secrets) -> None:
             # A CA's certificate counts as secret, but its markers and lines are in no log.
             if not key.endswith((".certificates", ".certificate.chain")):
                 secrets.learn(value)
-        elif not _is_harmless(key) and len(value) >= _UNKNOWN_SECRET_MIN and key != "bootstrap.servers":
+        elif not _is_harmless(key) and len(value) >= _UNKNOWN_SECRET_MIN:
             secrets.learn(value)
 
 
