@@ -110,7 +110,8 @@ class Hosts:
 def plant(deployed: Deployed, place: Path) -> list[str]:
     """Return the secrets that are in the journal."""
     out = deployed.out
-    secrets = [*IN_THE_LOG, *(path.read_text().strip() for path in (out / "secrets").iterdir())]
+    names = "cluster.secret", "admin.password", "prometheus.password"
+    secrets = [*IN_THE_LOG, *((out / "secrets" / name).read_text().strip() for name in names)]
     secrets += [row["salted_password"] for row in json.loads((out / HOSTS[0] / "logins.json").read_text())]
     for path in (out / "certs/ca-key.pem", out / HOSTS[0] / "node-1.pem"):
         secrets.append(path.read_text().splitlines()[1])
