@@ -7,7 +7,7 @@ from typing import Final
 
 import pytest
 
-from tests.manual.pages.test_references import files
+from tests.manual.pages.tree import files
 from tests.support.paths import ROOT
 
 GUIDE_WORDS_MAX: Final = 2_000

@@ -25,7 +25,6 @@ ELSEWHERE: Final = {
     "docs/guides/kafka-settings.md": "tests/manual/pages/test_tutorial.py",
     "docs/guides/testing.md": "tests/integration/testing/test_testing_plugin.py",
     "docs/guides/tutorial.md": "tests/manual/pages/test_tutorial.py",
-    "docs/reference/testing.md": "tests/integration/testing/test_testing_plugin.py",
 }
 """Pages whose blocks another test runs."""
 OTHER_LANGUAGES: Final = {"kafka-clients.md": {"go", "java", "javascript", "yaml"}}

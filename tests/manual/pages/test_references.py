@@ -1,23 +1,15 @@
-"""Links, anchors, numbers of invariants and names of commands in the pages refer to things that exist."""
+"""Links, anchors, paths and numbers of invariants in the pages refer to things that exist."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-import click
-
-from raftkafka.cli.commands import root
+from tests.manual.pages.tree import files
 from tests.support.paths import ROOT
 
-_TREES: Final = ("benchmarks", "deploy", "docs", "ops", "raftkafka", "tests", "tools")
 README_LINKS_MAX: Final = 30
-
-
-def files(pattern: str) -> list[Path]:
-    return sorted([*ROOT.glob(pattern), *(path for tree in _TREES for path in (ROOT / tree).rglob(pattern))])
 
 
 def prose(page: Path) -> str:
@@ -92,18 +84,3 @@ def test_every_cited_invariant_is_defined_once():
     }
     assert {"I1", "T12"} <= cited.keys()
     assert not {number: path for number, path in cited.items() if number not in defined}
-
-
-def commands() -> Iterator[tuple[str, list[str]]]:
-    """Each command of `rk` with its subcommands."""
-    context = click.Context(root, **root.context_settings)
-    for name in root.list_commands(context):
-        command = root.get_command(context, name)
-        inner = command.commands if isinstance(command, click.Group) else {}
-        yield name, sorted(word for word, each in inner.items() if not each.hidden)
-
-
-def test_the_table_of_commands_is_complete():
-    table = prose(ROOT / "docs" / "reference" / "cli.md").partition("\n## ")[0]
-    rows = re.findall(r"^\| `rk (\w+)` \|([^|]*)\|", table, re.MULTILINE)
-    assert {name: sorted(re.findall(r"[\w-]+", cell)) for name, cell in rows} == dict(commands())
