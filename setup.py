@@ -130,6 +130,8 @@ class BuildCompiled(build_ext):
 
     def build_extensions(self) -> None:
         try:
+            # pyenv and conda add a library path of this machine, and the modules also go to others.
+            self.compiler.linker_so = [each for each in self.compiler.linker_so if not each.startswith("-Wl,-rpath")]
             self._check_tools()
             c_files = translate()
             modules = self._compile_all(c_files)
@@ -180,7 +182,7 @@ class BuildCompiled(build_ext):
 
 
 class BuildWithRules(build_py):
-    """Copies Prometheus's rules, the installer, the units and the runbooks into the package, which then needs no checkout."""
+    """Copies Prometheus's rules, the lock, the installer and the runbooks into the package, which then needs no checkout."""
 
     def run(self) -> None:
         super().run()
@@ -191,6 +193,7 @@ class BuildWithRules(build_py):
             self.copy_tree(str(rules), str(target / "rules"))
         if (runbooks := Path("ops/runbooks")).is_dir():
             self.copy_tree(str(runbooks), str(Path(self.build_lib, "raftkafka/console/runbook_copies")))
+        self.copy_file("requirements.lock", str(target))
         patterns = runpy.run_path("raftkafka/operations/deploy/packaged.py")["KIT_PATTERNS"]
         for path in [each for pattern in patterns for each in Path("deploy").glob(pattern)]:
             copy = target / "kit" / path.relative_to("deploy")

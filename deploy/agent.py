@@ -20,8 +20,8 @@ import threading
 import time
 from pathlib import Path
 
-PREFIX = "raftkafka "
-"""It tells our lines from what a login script prints."""
+PREFIX = "\n#rk-deploy "
+"""It tells our lines from what a login script prints, which may leave a line open."""
 SILENCE_S = 60
 POLL_S = 0.02
 

@@ -81,7 +81,7 @@ def build(output: Path) -> Path:
         content = Path(scratch) / "content"
         wheels = content / "wheels"
         wheels.mkdir(parents=True)
-        make_wheels(Path(scratch) / "source", wheels, extras="[registry]")
+        make_wheels(Path(scratch) / "source", wheels, extras="[registry,otel]")
         version = version_of(wheels)
         for name in FROM_DEPLOY:
             shutil.copy(ROOT / "deploy" / name, content / name)
@@ -107,12 +107,10 @@ def make_wheels(source: Path, wheels: Path, *options: str, extras: str = "") -> 
     """Build raftkafka's wheel from a copy of the sources, and fetch the wheels of its locked dependencies."""
     _copy_sources(source)
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "--quiet"]
-    # The link commands of pyenv and conda would put a library path of this machine into the modules.
-    linker = {"LDSHARED": f"{os.environ.get('CC', 'cc')} -shared -pthread"} if sys.platform == "linux" else {}
     built = subprocess.run(
         [*pip, "wheel", "--use-pep517", *options, "--wheel-dir", str(wheels), f"{source}{extras}"],
         # Omit debug information, which contains the build directory, and this machine's other flags.
-        env={**linker, **os.environ, **LOCKED, "SOURCE_DATE_EPOCH": str(EPOCH), "CFLAGS": "-O2 -g0"},
+        env={**os.environ, **LOCKED, "SOURCE_DATE_EPOCH": str(EPOCH), "CFLAGS": "-O2 -g0"},
         check=False,
     )
     if built.returncode:
@@ -138,7 +136,7 @@ def _files() -> set[str]:
     kit = {f"raftkafka/operations/deploy/kit/{name}" for name in (*FROM_DEPLOY, "agent.py", "bundle/__main__.py")}
     runbooks = {f"raftkafka/console/runbook_copies/{path.name}" for path in ROOT.glob("ops/runbooks/*.md")}
     sources = {path.relative_to(ROOT).as_posix() for path in found if path.suffix not in {".so", ".pyc"}}
-    return (rules | kit | runbooks | sources) - {GENERATED}
+    return (rules | kit | runbooks | sources | {"raftkafka/operations/deploy/requirements.lock"}) - {GENERATED}
 
 
 def tag() -> str:

@@ -86,7 +86,7 @@ case $from in
     [[ $version =~ ^[0-9A-Za-z.+!-]+$ ]] || fail "--version: '$version' is not a version number"
     id=$version ;;
   deploy)
-    read -r id version extras <"$here/PROGRAM" ;;
+    read -r id version <"$here/PROGRAM" ;;
   *) fail "--from: '$from' is not one of archive, checkout, registry" ;;
 esac
 
@@ -95,12 +95,13 @@ esac
 # shellcheck source=prerequisites.sh
 source "$here/prerequisites.sh"
 python=$(choose_python "$python") || fail "$python"
+# Debian keeps ensurepip in a package of its own. Wheels come with their pip, so that the machine needs none.
 venv=("$python" -m venv)
-if ! has_ensurepip "$python"; then
-  # Debian keeps ensurepip in a package of its own. `rk deploy` brings a pip along, so that the host needs none.
-  own_pip=$(compgen -G "$here/wheels/pip-*.whl") || [[ -e $opt/versions/$id/.complete ]] ||
-    fail "$python cannot make virtual environments: $(remedy venv "$python")"
+if [[ $from == archive || $from == deploy ]]; then
   venv+=(--without-pip)
+  own_pip=$(compgen -G "$here/wheels/pip-*.whl") || true
+else
+  has_ensurepip "$python" || fail "$python cannot make virtual environments: $(remedy venv "$python")"
 fi
 if [[ $from == archive ]]; then
   found=$("$python" -c 'import platform, sys; print(f"{sys.implementation.name}-{sys.version_info[0]}.{sys.version_info[1]}-{platform.machine()}")')
@@ -124,16 +125,11 @@ fi
 
 # The program
 
-# pip's registry is needed only for the libraries that came built for another kind of machine, or not at all.
-install_shipped() {
-  local wanted=(install --find-links "$here/wheels" "$here/wheels/raftkafka-$version-py3-none-any.whl$extras")
-  if ! "${pip[@]}" --isolated "${wanted[@]}" --no-index &>/dev/null; then
-    say "fetching the libraries that did not come along"
-    "${pip[@]}" "${wanted[@]}" --constraint "$here/CONSTRAINTS" --retries 2 || return
-  fi
-  "$place/bin/python" -I "$here/bundle/compiling.py"
-}
-
+if [[ $from != deploy ]]; then # `rk deploy` has chosen for its plan
+  chosen=$("${installer[@]}" choose-build "$id" --starts-node)
+  read -r id damage <<<"$chosen"
+  [[ ! $damage ]] || say "$damage"
+fi
 place=$opt/versions/$id
 if [[ -e $place/.complete ]]; then
   say "raftkafka $id is there already"
@@ -142,15 +138,15 @@ else
   run rm -rf "$place"
   run mkdir -p "$opt/versions"
   run "${venv[@]}" "$place"
-  pip=("$place/bin/python" -m pip --disable-pip-version-check --quiet)
+  pip=("$place/bin/python" -P -m pip --disable-pip-version-check --quiet)
   [[ ! $own_pip ]] || pip=(env "PYTHONPATH=$own_pip" "${pip[@]}")
   case $from in
-    archive) run "${pip[@]}" --isolated install --no-index --find-links "$here/wheels" "raftkafka[registry]==$version" ;;
+    archive | deploy) run "${pip[@]}" --isolated install --no-index --no-deps --ignore-installed "$here"/wheels/*.whl ;;
     checkout) run "${pip[@]}" install "${source}[registry]" --constraint "$source/requirements.lock" ;;
     registry) run "${pip[@]}" install "raftkafka[registry]==$version" ;;
-    deploy) install_shipped ;;
-  esac || fail "pip could not install raftkafka $version, see above"
-  run touch "$place/.complete"
+  esac || fail "pip could not install raftkafka $version"
+  [[ $from != deploy ]] || "$place/bin/python" -I "$here/bundle/compiling.py" || fail "the modules did not compile"
+  run "${installer[@]}" seal-build "$id"
 fi
 if [[ $bundle && ! $dry ]]; then
   said=$("$place/bin/rk" broker --check -- "$bundle/server-$node.properties" 2>&1) || fail "the node would not start: $said"
@@ -256,7 +252,10 @@ elif [[ $dry || ! -d /run/systemd/system ]]; then
   say "done. Node $node starts at boot."
 else
   before=$(shown ActiveState "raftkafka@$node")
-  systemctl start "raftkafka@$node" || fail "node $node did not start: 'journalctl -u raftkafka@$node' says why"
+  if ! systemctl start "raftkafka@$node"; then
+    journalctl --quiet --no-hostname --lines=25 --unit="raftkafka@$node" >&2 || true
+    fail "node $node did not start: 'journalctl -u raftkafka@$node' has its whole log"
+  fi
   systemctl start "raftkafka-logins@$node" raftkafka.target
   wait_for_logins
   say "done. Node $node runs, and starts at boot: $(shown StatusText "raftkafka@$node")"

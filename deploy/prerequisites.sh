@@ -77,7 +77,8 @@ choose_python() {
   "$chosen" -c 'import sys; print(sys.executable)'
 }
 
-fact() { echo "raftkafka $1 $2"; }
+# A login script may have left a line open.
+fact() { printf '\n#rk-deploy %s %s\n' "$1" "$2"; }
 
 # report HOST...: one line for each fact. The hosts are those that this machine must find.
 report() {
@@ -91,6 +92,7 @@ report() {
   else
     fact root password
   fi
+  fact identity "$(uname -n) $(cat /proc/sys/kernel/random/boot_id 2>/dev/null)"
   fact time "$(date +%s)"
   [[ -d /run/systemd/system ]] || fact missing "the machine does not run systemd"
   for host in "$@"; do
@@ -101,7 +103,8 @@ report() {
   fact python "$python"
   fact suffix "$("$python" -c 'import sysconfig; print(sysconfig.get_config_var("EXT_SUFFIX"))')"
   fact libc "$(getconf GNU_LIBC_VERSION 2>/dev/null)"
-  has_ensurepip "$python" || fact venv "$(remedy venv "$python")"
+  fact machine "$(uname -m)"
+  fact get-python "$(remedy python)"
   { command -v cc && "$python" -c 'import os, sysconfig; os.stat(sysconfig.get_path("include") + "/Python.h")'; } &>/dev/null ||
     fact compiler "$(remedy compiler "$python")"
 }

@@ -9,9 +9,10 @@ from pathlib import Path
 from typing import Final
 
 from deploy.dist import DistError
+from raftkafka.operations.deploy.packaged import WITHOUT_WHEELS
 
-WHEELS_ONLY: Final = ("--only-binary", ":all:", "--no-binary", "pysyncobj", "--no-binary", "avro")
-"""Options of pip: users must not need Rust or C libraries. The exceptions are pure Python, published without a wheel."""
+WHEELS_ONLY: Final = ("--only-binary=:all:", *(f"--no-binary={each}" for each in WITHOUT_WHEELS))
+"""Options of pip: users must not need Rust or C libraries."""
 
 
 def create_environment(directory: Path) -> Path:

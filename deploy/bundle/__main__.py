@@ -10,7 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from . import upkeep
+from . import builds, upkeep
 from .contents import Bundle, BundleError
 from .installation import Choices, Installation
 from .machine import Machine
@@ -21,9 +21,9 @@ from .upkeep import USER
 def main() -> int:
     options = _parser().parse_args()
     try:
-        (_with_node if "node" in options else _with_bundle)(options, Machine())
+        options.run(options, Machine())
     except (BundleError, OSError, subprocess.CalledProcessError) as error:
-        print(f"install.sh: {error}", file=sys.stderr)
+        print(*getattr(error, "details", ()), f"install.sh: {error}", sep="\n", file=sys.stderr)
         return 1
     return 0
 
@@ -33,13 +33,20 @@ def _parser() -> argparse.ArgumentParser:
     steps = parser.add_subparsers(dest="step", required=True)
     for name in ("check", "plan", "install"):
         step = steps.add_parser(name)
+        step.set_defaults(run=_with_bundle)
         step.add_argument("bundle", type=Path)
         step.add_argument("--edited", default="")
         for flag in ("--replace-secrets", "--skip-host-check", "--join", "--found-again"):
             step.add_argument(flag, action="store_true")
+    for name in ("choose-build", "seal-build", "prove-build"):
+        step = steps.add_parser(name)
+        step.set_defaults(run=_with_build)
+        step.add_argument("build")
+        step.add_argument("--starts-node", action="store_true")
     for name in (
         "facts",
         "note",
+        "remember",
         "restart",
         "wait",
         "set-secrets",
@@ -49,6 +56,7 @@ def _parser() -> argparse.ArgumentParser:
         "retire",
     ):
         step = steps.add_parser(name)
+        step.set_defaults(run=_with_node)
         step.add_argument("node", type=int)
         step.add_argument("argument", nargs="?")
     return parser
@@ -63,7 +71,7 @@ def _with_bundle(options: argparse.Namespace, machine: Machine) -> None:
         found_again=options.found_again,
     )
     bundle = Bundle(options.bundle)
-    installation, service = Installation(bundle, machine, choices), Service(bundle.node_id)
+    installation, service = Installation(bundle, machine, choices), Service(machine, bundle.node_id)
     if options.step == "check":
         print(bundle.node_id, *installation.due)
     elif options.step == "plan":
@@ -76,16 +84,30 @@ def _with_bundle(options: argparse.Namespace, machine: Machine) -> None:
         mark()
 
 
+def _with_build(options: argparse.Namespace, machine: Machine) -> None:
+    place = machine.opt / "versions" / options.build
+    match options.step:
+        case "choose-build":
+            print(*builds.choose(machine, options.build, starts_node=options.starts_node))
+        case "seal-build":
+            builds.seal(place)
+        case "prove-build":
+            builds.check(place)
+            builds.prove(place)
+
+
 def _with_node(options: argparse.Namespace, machine: Machine) -> None:
     match options.step:
         case "facts":
             print(json.dumps(upkeep.facts(machine, options.node)))
         case "note":
             upkeep.note(machine, options.argument, (0, grp.getgrnam(USER).gr_gid))
+        case "remember":
+            Service(machine, options.node).remember()
         case "restart":
-            Service(options.node).restart()
+            Service(machine, options.node).restart(float(options.argument))
         case "wait":
-            Service(options.node).wait(float(options.argument))
+            Service(machine, options.node).wait(float(options.argument))
         case "set-secrets":
             upkeep.set_secrets(machine, options.node, Path(options.argument), (0, grp.getgrnam(USER).gr_gid))
         case "end-rotation":

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -13,10 +14,15 @@ MANIFEST: Final = "bundle.json"
 SECRET: Final = "cluster.secret"  # noqa: S105 - the name of a file
 TRUSTED: Final = "ca.pem"
 LOGINS: Final = "logins.json"
+STORE_SECRET: Final = "store.secret"  # noqa: S105 - the name of a file
 
 
 class BundleError(Exception):
-    """The bundle is refused. The message is one line."""
+    """A bundle is refused, or a step has failed. The message is one line, and `details` are the output behind it."""
+
+    def __init__(self, message: str, *, details: Sequence[str] = ()) -> None:
+        super().__init__(message)
+        self.details = details
 
 
 class Bundle:

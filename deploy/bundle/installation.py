@@ -172,7 +172,7 @@ class Installation:
         for name in self.kept:
             print(f"{etc / name} was edited, and stays as it is: delete it to get the bundle's file")
         self._prepare_directories(user, group)
-        drop_in = self._machine.units / f"raftkafka@{bundle.node_id}.service.d" / "10-bundle.conf"
+        drop_in = self._machine.drop_in(bundle.node_id)
         drop_in.parent.mkdir(parents=True, exist_ok=True)
         replace_file(drop_in, self._drop_in().encode(), (owner, -1), 0o644)
         is_same_cluster = self._record.get("deployment") == bundle.manifest["deployment"]

@@ -18,6 +18,9 @@ class Machine:
     etc: Path = Path("/etc/raftkafka")
     state: Path = Path("/var/lib/raftkafka")
     units: Path = Path("/etc/systemd/system")
+    vendor_units: Path = Path("/usr/local/lib/systemd/system")
+    opt: Path = Path("/opt/raftkafka")
+    run: Path = Path("/run")
 
     def record(self) -> dict[str, Any]:
         """The manifest of the installed bundle, with the digest of each file as that bundle had it. Empty without one."""
@@ -34,6 +37,9 @@ class Machine:
     def settings(self, node_id: int) -> dict[str, str]:
         path = self.etc / f"server-{node_id}.properties"
         return properties_of(path.read_bytes()) if path.exists() else {}
+
+    def drop_in(self, node_id: int) -> Path:
+        return self.units / f"raftkafka@{node_id}.service.d" / "10-bundle.conf"
 
     def home(self, node_id: int) -> Path:
         """The node's working directory, and its log directory by default."""

@@ -13,17 +13,16 @@ import subprocess
 from pathlib import Path
 from typing import Final
 
-from . import own_settings
-from .contents import LOGINS, MANIFEST, SECRET, TRUSTED
+from . import builds, own_settings
+from .contents import LOGINS, MANIFEST, SECRET, STORE_SECRET, TRUSTED
 from .directories import Directories
 from .machine import Machine, Owners, replace_file
-from .service import PROGRAM, Service, installed_build
+from .service import Service
 
 USER: Final = "raftkafka"
 ALSO_ACCEPTED: Final = f"{SECRET}.also-accepted"
 ROTATION: Final = f"{SECRET}.rotation"
 """Exists while the secret is being changed, and has the digest of the new one."""
-STORE_SECRET: Final = "store.secret"  # noqa: S105 - the name of a file
 
 
 def facts(machine: Machine, node_id: int | None) -> dict[str, object]:
@@ -31,7 +30,7 @@ def facts(machine: Machine, node_id: int | None) -> dict[str, object]:
     record = machine.record()
     node_id = record.get("node_id", node_id or 0)
     settings = f"server-{node_id}.properties"
-    names = (settings, f"node-{node_id}.pem", TRUSTED, SECRET, ALSO_ACCEPTED, ROTATION, STORE_SECRET)
+    names = (settings, f"node-{node_id}.pem", TRUSTED, SECRET, ALSO_ACCEPTED, ROTATION, STORE_SECRET, LOGINS)
     files = {name: (machine.etc / name).read_bytes() for name in names if (machine.etc / name).is_file()}
     user_id = None
     with contextlib.suppress(KeyError):
@@ -45,15 +44,18 @@ def facts(machine: Machine, node_id: int | None) -> dict[str, object]:
         "lacks_share": _share_file(machine).exists(),
         "further_nodes": sorted(machine.node_ids() - {node_id}),
         "user_id": user_id,
-        "build": installed_build(),
-        "builds": [each.parent.name for each in PROGRAM.parent.glob("versions/*/.complete")],
-        **Service(node_id).state(),
+        "earlier_store_secrets": [
+            hashlib.sha256(each.read_bytes()).hexdigest() for each in machine.etc.glob(f"{STORE_SECRET}.before-*")
+        ],
+        "build": builds.installed(machine),
+        "builds": builds.complete(machine),
+        **Service(machine, node_id).state(),
     }
 
 
 def set_secrets(machine: Machine, node_id: int, given: Path, owners: Owners) -> None:
     """Take a step of a rotation. The directory `given` has the secret, the one that is also accepted, and the new one."""
-    service = Service(node_id)
+    service = Service(machine, node_id)
     service.mark_outdated()
     replace_file(
         machine.etc / ROTATION, hashlib.sha256((given / "new").read_bytes()).hexdigest().encode(), owners, 0o640
@@ -88,14 +90,14 @@ def note_share(machine: Machine, *, is_lacking: bool) -> None:
 
 def retire(machine: Machine, node_id: int) -> None:
     """Stop the node for good, and delete the secrets that no other node here needs. Data and settings stay."""
-    Service(node_id).disable()
+    Service(machine, node_id).disable()
     secrets = [f"node-{node_id}.pem", LOGINS]
     is_alone = not any(machine.units.glob("*.wants/raftkafka@*.service"))
     if is_alone:
         secrets += [SECRET, STORE_SECRET]
     for path in [each for name in secrets for each in machine.etc.glob(f"{name}*")]:
         path.unlink()
-    shutil.rmtree(machine.units / f"raftkafka@{node_id}.service.d", ignore_errors=True)
+    shutil.rmtree(machine.drop_in(node_id).parent, ignore_errors=True)
     if is_alone:
         subprocess.run(["bash", Path(__file__).parents[1] / "uninstall.sh"], check=True, stdout=subprocess.DEVNULL)
     os.unlink(machine.etc / MANIFEST)  # last, because a later run retires only a machine that has this record

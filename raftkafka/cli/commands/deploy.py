@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 from collections.abc import Mapping, Sequence
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from raftkafka.operations.deploy.directory import Outcome
     from raftkafka.operations.deploy.wishes import Wishes
 
+_OF_RESTART: Final = frozenset({"restart", "directory", "dry_run", "wait", "ssh"})
 _OF_INSTALL: Final = frozenset({"prometheus", "rotate_secret", "found_again", "dry_run", "archive", "wait", "ssh"})
 
 
@@ -39,6 +41,7 @@ def _create_logins(context: click.Context, parameter: click.Parameter, server_pr
 @click.command()
 @click.argument("hosts", metavar="HOST...", nargs=-1)
 @click.option("--install", is_flag=True, help="Bring the hosts up to date over SSH, one node at a time.")
+@click.option("--restart", is_flag=True, help="Restart all nodes, one at a time. Alone, it changes nothing else.")
 @click.option(
     "--out",
     "directory",
@@ -57,7 +60,7 @@ def _create_logins(context: click.Context, parameter: click.Parameter, server_pr
     multiple=True,
     help="A setting for one host, such as broker.rack.",
 )
-@click.option("--renew", is_flag=True, help="Issue new certificates for all nodes.")
+@click.option("--renew", is_flag=True, help="Issue new certificates. Any run renews those that end within 30 days.")
 @click.option(
     "--days",
     metavar="N",
@@ -73,7 +76,8 @@ def _create_logins(context: click.Context, parameter: click.Parameter, server_pr
     type=click.Path(path_type=Path, dir_okay=False, exists=True),
     help="A file with the secret key of the object store.",
 )
-@click.option("--replace", metavar="HOST", help="The one new host of the list takes the node id of this host.")
+@click.option("--add", metavar="HOST", multiple=True, help="Add this host to those that the cluster has.")
+@click.option("--replace", metavar="HOST", help="The one new host takes the node id of this host.")
 @click.option(
     "--remove",
     metavar="HOST",
@@ -95,7 +99,7 @@ def _create_logins(context: click.Context, parameter: click.Parameter, server_pr
     "--archive",
     metavar="FILE",
     type=click.Path(path_type=Path, dir_okay=False, exists=True),
-    help="Install the program in this archive of make dist.  [default: this rk]",
+    help="Install the program in this archive of make dist.  [default: this rk, with libraries from pip's index]",
 )
 @click.option(
     "--wait",
@@ -121,7 +125,14 @@ def deploy(directory: Path, install: bool, recover: bool, ssh: str, **given: Any
     """
     from raftkafka.operations.deploy.directory import update
 
-    _check_modes(install=install, recover=recover)
+    _check_modes(install=install, recover=recover, restart=given["restart"])
+    if given["restart"] and not install:
+        from raftkafka.operations.deploy.remote.restart import restart
+
+        cluster = restart(directory, _words_of(ssh), wait_s=given["wait"], is_dry=given["dry_run"])
+        if not given["dry_run"]:
+            line(f"All {len(cluster.nodes)} nodes are ready.")
+        return
     wishes = _wishes(given, installs=install)
     if install:
         _install(directory, wishes, given, _words_of(ssh))
@@ -134,14 +145,15 @@ def deploy(directory: Path, install: bool, recover: bool, ssh: str, **given: Any
     _report(directory, update(directory, wishes), is_recovered=recover)
 
 
-def _check_modes(*, install: bool, recover: bool) -> None:
+def _check_modes(*, install: bool, recover: bool, restart: bool) -> None:
     for each in click.get_current_context().command.params:
         if not was_typed(each.name or ""):
             continue
         if recover and each.name not in ("hosts", "directory", "recover", "ssh"):
             raise click.UsageError(f"--recover only reads the hosts: run it alone, without {each.opts[0]}")
-        if each.name in _OF_INSTALL and not install and not recover:
-            raise click.UsageError(f"{each.opts[0]} needs --install")
+        needs_install = each.name not in _OF_RESTART if restart else each.name in _OF_INSTALL
+        if needs_install and not install and not recover:
+            raise click.UsageError(f"{'a list of hosts' if each.name == 'hosts' else each.opts[0]} needs --install")
 
 
 def _wishes(given: Mapping[str, Any], *, installs: bool) -> Wishes:
@@ -156,6 +168,7 @@ def _wishes(given: Mapping[str, Any], *, installs: bool) -> Wishes:
     host_pairs = [(host, _pair(text, "--set-on")) for host, text in given["host_pairs"]]
     return Wishes(
         hosts=tuple(given["hosts"]),
+        added=tuple(given["add"]),
         replaced=given["replace"],
         removed=tuple(given["remove"]),
         settings=one_value_each(settings, "--set"),
@@ -193,6 +206,7 @@ def _install(directory: Path, wishes: Wishes, given: Mapping[str, Any], ssh: Seq
         prometheus=given["prometheus"],
         rotates_secret=given["rotate_secret"],
         founds_again=given["found_again"],
+        restarts=given["restart"],
         is_dry=given["dry_run"],
         wait_s=given["wait"],
     )
@@ -204,20 +218,19 @@ def _install(directory: Path, wishes: Wishes, given: Mapping[str, Any], ssh: Seq
         say("once you trust this release, rk cluster upgrade turns on its new formats; there is no rollback after that")
     if not result.had_work:
         line("Nothing to do: the hosts are up to date.")
-        if not options.is_dry:
-            _offer_profile(directory, result.cluster, repeats=False)
     elif not options.is_dry:
         line(f"All {len(result.cluster.nodes)} nodes are ready.")
-        _offer_profile(directory, result.cluster, repeats=True)
+    if not options.is_dry and _offer_profile(directory, result.cluster, repeats=result.has_founded):
         line(f"The console: https://{result.cluster.nodes[0].address(HTTP_PORT)}/ as admin")
         line(f"Its password: {directory / 'secrets' / 'admin.password'}")
         line(f"The CA for clients and browsers: {directory / 'certs' / 'ca.pem'}")
 
 
-def _offer_profile(directory: Path, cluster: Cluster, *, repeats: bool) -> None:
-    """Create the cluster's profile if it has none, and say how to use it. `repeats`: say so for an old one too.
+def _offer_profile(directory: Path, cluster: Cluster, *, repeats: bool) -> bool:
+    """Create the cluster's profile if it has none, and say how to use it. Return whether that was said.
 
-    It is named after the first host: many directories are called `cluster`, and a pasted name must not reach another one.
+    `repeats`: say so for an old one too. The profile is named after the first host: many directories are called `cluster`,
+    and a pasted name must not reach another one.
     """
     from raftkafka.operations import profiles
 
@@ -228,15 +241,18 @@ def _offer_profile(directory: Path, cluster: Cluster, *, repeats: bool) -> None:
             name = re.sub("[^A-Za-z0-9.]+", "-", cluster.nodes[0].host).strip("-")
             profiles.create(profiles.Profile(name=name, command_config=file))
         elif not repeats:
-            return
+            return False
     except (ConfigurationError, OSError) as error:
         # The cluster is in order, so the run has not failed.
         if repeats:
             say(f"this directory gets no profile: {error}")
             line(f"For rk: export RK_COMMAND_CONFIG={shell_word(file)}")
-        return
-    line(f"For rk: export RK_PROFILE={name}")
+        return repeats
+    # A profile cannot be combined with these.
+    others = " ".join(filter(os.environ.get, ("RK_BOOTSTRAP_SERVER", "RK_COMMAND_CONFIG")))
+    line(f"For rk: {others and f'unset {others}; '}export RK_PROFILE={name}")
     line(f"For Kafka's scripts: --command-config {shell_word(file)}")
+    return True
 
 
 def _report(directory: Path, outcome: Outcome, *, is_recovered: bool) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Final
 
@@ -88,7 +88,9 @@ def files_of(cluster: Cluster, sources: Sources, rules: Mapping[str, bytes]) -> 
     """All files but the nodes' certificates."""
     for node in cluster.nodes:
         yield from bundle_of(cluster, node, sources)
-    yield File(name="admin.properties", content=_admin(cluster, sources).encode(), is_secret=True)
+    head = "# The super user's client settings, for rk, Kafka's scripts and Java. Written by rk deploy.\n"
+    admin = head + client_settings(cluster.nodes, logins.ADMIN, sources)
+    yield File(name="admin.properties", content=admin.encode(), is_secret=True)
     targets = "".join([f'    - "{node.address(node_settings.HTTP_PORT)}"\n' for node in cluster.nodes])
     yield File(name="prometheus/prometheus.yml", content=_PROMETHEUS.encode())
     yield File(name="prometheus/targets.yml", content=f"- labels:\n    cluster: main\n  targets:\n{targets}".encode())
@@ -133,14 +135,13 @@ def bundle_of(cluster: Cluster, node: Node, sources: Sources) -> Iterator[File]:
         yield File(name=f"{node.host}/{name}", content=content, is_secret=True)
 
 
-def _admin(cluster: Cluster, sources: Sources) -> str:
-    servers = ",".join([node.address(node_settings.CLIENT_PORT) for node in cluster.nodes])
-    password = sources.passwords[logins.ADMIN].replace("\\", "\\\\").replace('"', '\\"')
+def client_settings(nodes: Iterable[Node], user: str, sources: Sources) -> str:
+    servers = ",".join([node.address(node_settings.CLIENT_PORT) for node in nodes])
+    password = sources.passwords[user].replace("\\", "\\\\").replace('"', '\\"')
     module = "org.apache.kafka.common.security.scram.ScramLoginModule"
-    login = {"sasl.jaas.config": f'{module} required username="{logins.ADMIN}" password="{password}";'}
+    login = {"sasl.jaas.config": f'{module} required username="{user}" password="{password}";'}
     trusted = "\\n\\\n  ".join(sources.trusted.splitlines())
     return (
-        "# The super user's client settings, for rk, Kafka's scripts and Java. Written by rk deploy.\n"
         f"bootstrap.servers={servers}\n"
         "security.protocol=SASL_SSL\n"
         "sasl.mechanism=SCRAM-SHA-512\n"

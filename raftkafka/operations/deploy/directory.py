@@ -11,13 +11,14 @@ import fcntl
 import os
 import shutil
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import MappingProxyType
 from typing import Final
 
 from cryptography import x509
+from cryptography.exceptions import InvalidSignature
 
 from raftkafka._input_files import SETTINGS, read_bounded
 from raftkafka.model.errors import ConfigurationError
@@ -78,8 +79,9 @@ def _is_held(directory: Path) -> bool:
 class Update:
     """The files of a draft. The constructor creates the authority and the secrets of a new directory, and nothing else.
 
-    `cluster_secret` and the keystores in `installed`, by host, are what the hosts have. Another operator may have changed
-    them, and they are not in git. Raises ConfigurationError, OSError.
+    The secrets, and the keystores in `installed` by host, are what the hosts have. Another operator may have changed
+    them, and they are not in git. With `stand_ins` for missing passwords, this is a preview, which is never written: it
+    does without the CA's key too. Raises ConfigurationError, OSError.
     """
 
     def __init__(
@@ -89,7 +91,9 @@ class Update:
         wishes: Wishes,
         *,
         cluster_secret: bytes | None = None,
+        store_secret: bytes | None = None,
         installed: Mapping[str, bytes] = MappingProxyType({}),
+        stand_ins: Mapping[str, str] = MappingProxyType({}),
     ) -> None:
         self._directory, self._draft, self._wishes, self._now = directory, draft, wishes, datetime.now(UTC)
         self.cluster = draft.cluster
@@ -97,16 +101,23 @@ class Update:
         if draft.stored is None:
             hide_secrets_from_git(directory)
             sources.create_missing(directory, self._now)
-        stored = sources.read(directory, cluster_secret)
+        self.has_passwords = not sources.missing_passwords(directory)
+        self._is_preview = bool(stand_ins)
+        store_secret = store_secret or wishes.store_secret
+        stored = sources.read(directory, cluster_secret=cluster_secret, store_secret=store_secret, passwords=stand_ins)
         self._sources = dataclasses.replace(stored, store_secret=wishes.store_secret or stored.store_secret)
         self._files = list(contents.files_of(draft.cluster, self._sources, rules))
         before = [] if draft.stored is None else list(contents.files_of(draft.stored, stored, rules))
-        self._edits = Edits(directory, draft.cluster, self._files, before, wishes.edited, left=draft.left)
+        choice = wishes.edited if self.has_passwords else wishes.edited or "keep"
+        self._edits = Edits(directory, draft.cluster, self._files, before, choice, left=draft.left)
         self._keystores = {node.host: self._keystore(node, installed.get(node.host)) for node in self.cluster.nodes}
 
     def content(self, name: str) -> bytes:
         """What a derived file will have, with the operator's edits."""
         return self._edits.content(name)
+
+    def client_settings(self, node: Node, user: str) -> bytes:
+        return contents.client_settings([node], user, self._sources).encode()
 
     def bundle(self, node: Node, cluster_secret: bytes | None = None) -> dict[str, bytes]:
         """The files of a bundle by name, with another secret if one is given."""
@@ -132,7 +143,7 @@ class Update:
                 written.append(keystore_name(node))
         private = [*(each.name for each in self._files if each.is_secret), *map(keystore_name, cluster.nodes)]
         _make_private(directory, private)
-        expiries = {host: _certificate(content).not_valid_after_utc for host, content in self._keystores.items()}
+        expiries = {host: end_of(content) for host, content in self._keystores.items()}
         notes += [*self._edits.notes, *_warnings(directory, cluster, expiries, self._now)]
         return Outcome(cluster=cluster, written=tuple(written), expiries=expiries, notes=tuple(notes))
 
@@ -154,9 +165,9 @@ class Update:
             _write_changed(path, content)
 
     def _keystore(self, node: Node, installed: bytes | None) -> bytes:
-        """The newer one of the bundle's and the host's, or else a new one."""
+        """The newer one of the bundle's and the host's, unless it ends soon, or else a new one."""
         if self._wishes.renews:
-            return _issued(self._directory, node, self._now, self._wishes.days)
+            return self._new_keystore(node)
         found, path = [], self._directory / keystore_name(node)
         if path.exists():
             found.append(read_bounded(path, SETTINGS))
@@ -165,7 +176,25 @@ class Update:
         if installed is not None and _is_readable(installed):
             found.append(installed)
         newest = max(found, key=lambda each: _certificate(each).not_valid_before_utc, default=None)
-        return newest or _issued(self._directory, node, self._now, self._wishes.days)
+        if newest is None:
+            return self._new_keystore(node)
+        if end_of(newest) < self._now + _ENDS_SOON:
+            # Without the CA's key, or for another CA's certificate, the run can only warn.
+            with suppress(ConfigurationError, InvalidSignature, TypeError, ValueError):
+                authority = read_authority(self._directory / sources.CERTS)
+                _certificate(newest).verify_directly_issued_by(_certificate(authority.certificate))
+                if end_of(renewed := self._new_keystore(node)) > end_of(newest) + timedelta(days=1):
+                    return renewed
+        return newest
+
+    def _new_keystore(self, node: Node) -> bytes:
+        if self._is_preview and not (self._directory / sources.CERTS / KEY).exists():
+            return b""
+        return _issued(self._directory, node, self._now, self._wishes.days)
+
+
+def end_of(keystore: bytes) -> datetime:
+    return _certificate(keystore).not_valid_after_utc
 
 
 def write_description(directory: Path, cluster: Cluster) -> None:
@@ -190,7 +219,7 @@ def _write_changed(path: Path, content: bytes, *, mode: int = PRIVATE) -> bool:
 
 def _issued(directory: Path, node: Node, now: datetime, days: int) -> bytes:
     authority = read_authority(directory / sources.CERTS)
-    left = _certificate(authority.certificate).not_valid_after_utc - now
+    left = end_of(authority.certificate) - now
     if left < timedelta(days=1):
         raise ConfigurationError(f"the CA in {directory / sources.CERTS} has expired: it must be changed")
     # A certificate is worthless once its authority has ended, so it does not claim a longer life.
@@ -221,7 +250,7 @@ def _make_private(directory: Path, names: Iterable[str]) -> None:
 def _warnings(directory: Path, cluster: Cluster, expiries: Mapping[str, datetime], now: datetime) -> Iterator[str]:
     for host, end in expiries.items():
         if end < now + _ENDS_SOON:
-            yield f"the certificate of {host} is valid only until {end:%Y-%m-%d}: --renew issues a new one"
+            yield f"the certificate of {host} is valid only until {end:%Y-%m-%d}: --renew issues a new one with the CA's key"
     hosts = {node.host for node in (*cluster.nodes, *cluster.leaving)}
     for manifest in sorted(directory.glob("*/bundle.json")):
         if manifest.parent.name not in hosts:

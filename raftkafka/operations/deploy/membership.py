@@ -18,15 +18,22 @@ HOSTS_MIN: Final = 3
 
 
 def with_hosts(
-    cluster: Cluster, given: Sequence[str], *, replaced: str | None, removed: Sequence[str], installs: bool
+    cluster: Cluster,
+    given: Sequence[str],
+    *,
+    added: Sequence[str] = (),
+    replaced: str | None,
+    removed: Sequence[str],
+    installs: bool,
 ) -> Cluster:
-    """The cluster with exactly these hosts. An empty list stands for those that it has. Raises ConfigurationError.
+    """The cluster with the `given` hosts, or else with those that it has, and the `added`. Raises ConfigurationError.
 
     If the caller `installs`, the hosts that go are kept in `leaving`. Otherwise the operator has taken them out already.
     """
     old = None if replaced is None else canonical(replaced)
     going = [*map(canonical, removed), *filter(None, [old])]
     hosts = [canonical(each) for each in given] or [each.host for each in cluster.nodes if each.host not in going]
+    hosts += [host for host in dict.fromkeys(map(canonical, added)) if host not in hosts]
     known = _with_returning(cluster, hosts)
     _check_going(known, hosts, going)
     _check_hosts(hosts, going)
@@ -42,16 +49,16 @@ def with_hosts(
     _check_votes(staying, [node for node in gone if node.host != old], promotes=installs)
 
     voters = 0 if known else 5 if len(hosts) >= 5 else 3
-    added = [
+    joining = [
         Node(node_id=cluster.last_node_id + number, host=host, votes=number <= voters)
         for number, host in enumerate(new, start=1)
     ]
     leaving = [node for node in (*cluster.leaving, *gone) if node.host not in hosts]
     changed = replace(
         cluster,
-        nodes=tuple(sorted([*staying, *added], key=lambda node: node.node_id)),
+        nodes=tuple(sorted([*staying, *joining], key=lambda node: node.node_id)),
         leaving=tuple([node for node in leaving if installs or node.host not in going]),
-        last_node_id=cluster.last_node_id + len(added),
+        last_node_id=cluster.last_node_id + len(joining),
     )
     return with_voters(changed, {node.node_id for node in changed.nodes if node.votes}) if installs else changed
 
@@ -73,6 +80,11 @@ def _check_going(known: Sequence[Node], hosts: Sequence[str], going: Sequence[st
     for host in going:
         if host in hosts:
             raise ConfigurationError(f"{host} cannot leave the cluster and be in its list of hosts")
+    if known and not going and not any(node.host in hosts for node in known):
+        raise ConfigurationError(
+            f"this directory's cluster has the hosts {', '.join(node.host for node in known)}. To add "
+            f"{hosts[0]} to it, use --add {shell_word(hosts[0])}. For another cluster, name a new directory with --out"
+        )
     # A mistyped host must not become a new node.
     for node in known:
         if node.host not in hosts and node.host not in going:

@@ -14,7 +14,6 @@ from raftkafka.settings.files.findings import Level
 from raftkafka.settings.files.properties import COMMENTS, escaped, parse
 from raftkafka.settings.files.reading import Reading
 from raftkafka.settings.kafka_keys import is_misspelt
-from raftkafka.settings.values import Settings
 
 CLIENT_PORT: Final = 9092
 RAFT_PORT: Final = 9093
@@ -140,11 +139,6 @@ def check(cluster: Cluster, *, has_store_secret: bool) -> list[str]:
         except ConfigurationError as error:
             raise ConfigurationError(f"{node.host}: {error}" if node.settings else str(error)) from None
     return list(advice)
-
-
-def settings_of(cluster: Cluster, node: Node) -> Settings:
-    """What the node will read, as far as this machine can tell. `check` must have passed."""
-    return _reading(cluster, node, has_store_secret=True).settings
 
 
 def _advice(cluster: Cluster, node: Node, *, has_store_secret: bool) -> Iterator[str]:

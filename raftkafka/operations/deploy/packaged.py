@@ -19,6 +19,9 @@ KIT_PATTERNS: Final = (
     "bundle/*.py",
 )
 """The files of deploy/ that a host needs."""
+LOCK: Final = "requirements.lock"
+WITHOUT_WHEELS: Final = ("pysyncobj", "avro")
+"""The libraries that are published only as sources. They are pure Python."""
 
 
 def rules() -> dict[str, bytes]:
@@ -31,10 +34,17 @@ def kit() -> dict[str, bytes]:
     return _read("kit", "deploy", KIT_PATTERNS)
 
 
+def lock() -> bytes:
+    """The versions of the libraries. Raises FileNotFoundError."""
+    return _read(".", ".", (LOCK,))[LOCK]
+
+
 def _read(in_wheel: str, in_checkout: str, patterns: tuple[str, ...]) -> dict[str, bytes]:
     here = Path(__file__)
-    for directory in (here.with_name(in_wheel), here.parents[3] / in_checkout):
+    for directory in (here.parent / in_wheel, here.parents[3] / in_checkout):
         paths = sorted([path for pattern in patterns for path in directory.glob(pattern)])
         if paths:
             return {path.relative_to(directory).as_posix(): path.read_bytes() for path in paths}
-    raise FileNotFoundError(f"this build lacks the files of {in_checkout}: use an rk that pip or install.sh installed")
+    raise FileNotFoundError(
+        f"this build lacks {Path(in_checkout, patterns[0])}: use an rk that pip or install.sh installed"
+    )

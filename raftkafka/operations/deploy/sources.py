@@ -6,8 +6,10 @@ Invariant: they are created only for a new cluster. A running cluster would refu
 from __future__ import annotations
 
 import secrets
+from collections.abc import Mapping
 from datetime import datetime
 from pathlib import Path
+from types import MappingProxyType
 from typing import Final
 
 from cryptography import x509
@@ -20,7 +22,7 @@ from raftkafka.model.text_files import text_of
 from raftkafka.operations.authority_files import CERTIFICATE, ensure_authority
 from raftkafka.operations.deploy.contents import Sources
 from raftkafka.operations.deploy.logins import ADMIN, PROMETHEUS
-from raftkafka.operations.deploy.node_settings import STORE_SECRET
+from raftkafka.operations.deploy.node_settings import ETC, STORE_SECRET
 from raftkafka.operations.private_files import replace_file
 from raftkafka.settings.files.properties import natural_lines
 
@@ -40,11 +42,27 @@ def create_missing(directory: Path, now: datetime) -> None:
 def create_missing_passwords(directory: Path) -> list[Path]:
     """Return the files that were created."""
     (directory / SECRETS).mkdir(mode=0o700, exist_ok=True)
-    paths = [directory / SECRETS / f"{user}.password" for user in (ADMIN, PROMETHEUS)]
-    missing = [path for path in paths if not path.exists()]
+    missing = missing_passwords(directory)
     for path in missing:
         replace_file(path, f"{secrets.token_hex(16)}\n".encode())
     return missing
+
+
+def missing_passwords(directory: Path) -> list[Path]:
+    return [path for user in (ADMIN, PROMETHEUS) if not (path := password_file(directory, user)).exists()]
+
+
+def check_passwords_exist(directory: Path) -> None:
+    """Raises ConfigurationError."""
+    if missing := missing_passwords(directory):
+        raise ConfigurationError(
+            f"{' and '.join(map(str, missing))} {'are' if missing[1:] else 'is'} missing: restore {SECRETS}/ from your "
+            "copy or another operator's, because it is not in git. --install --dry-run works without it"
+        )
+
+
+def password_file(directory: Path, user: str) -> Path:
+    return directory / SECRETS / f"{user}.password"
 
 
 def new_cluster_secret() -> bytes:
@@ -59,17 +77,37 @@ def store_secret_file(directory: Path) -> Path:
     return directory / SECRETS / STORE_SECRET
 
 
-def read(directory: Path, cluster_secret: bytes | None = None) -> Sources:
-    """A given `cluster_secret` stands for the directory's. Raises ConfigurationError."""
+def has_store_secret(directory: Path) -> bool:
+    """Whether the cluster has a key for its object store. A copy from git shows that only in the nodes' settings."""
+    named = f"={ETC}/{STORE_SECRET}".encode()
+    settings = directory.glob("*/server-*.properties")
+    return store_secret_file(directory).exists() or any(named in read_bounded(each, SETTINGS) for each in settings)
+
+
+def read(
+    directory: Path,
+    *,
+    cluster_secret: bytes | None = None,
+    store_secret: bytes | None = None,
+    passwords: Mapping[str, str] = MappingProxyType({}),
+) -> Sources:
+    """`cluster_secret` stands for the directory's, and the others for files that it lacks. Raises ConfigurationError."""
     secret, store = cluster_secret_file(directory), store_secret_file(directory)
+    if not passwords:
+        check_passwords_exist(directory)
     cluster_secret = cluster_secret or _content(secret, _FROM_HOSTS)
+    if not has_store_secret(directory):
+        store_secret = None
+    elif store.exists() or store_secret is None:
+        store_secret = _content(store, "give the key with --store-secret-file")
+    files = {user: password_file(directory, user) for user in (ADMIN, PROMETHEUS)}
     if len(cluster_secret.strip()) < _SECRET_BYTES_MIN:
         raise ConfigurationError(f"{secret} has fewer than {_SECRET_BYTES_MIN} bytes, so no node would start with it")
     return Sources(
         trusted=_trusted(directory / CERTS / CERTIFICATE),
         cluster_secret=cluster_secret,
-        passwords={user: _password(directory / SECRETS / f"{user}.password") for user in (ADMIN, PROMETHEUS)},
-        store_secret=read_bounded(store, _input_files.SECRETS) if store.exists() else None,
+        passwords={user: _password(path) if path.exists() else passwords[user] for user, path in files.items()},
+        store_secret=store_secret,
     )
 
 
@@ -89,7 +127,7 @@ def _trusted(path: Path) -> str:
 
 
 def _password(path: Path) -> str:
-    content = _content(path, f"write the password of the user {path.stem} into it")
+    content = read_bounded(path, _input_files.SECRETS)
     try:
         password = natural_lines(text_of(content))[0]
     except ValueError as error:

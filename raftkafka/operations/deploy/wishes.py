@@ -23,6 +23,7 @@ class Wishes:
     """The command line. An empty value in `settings` or `host_settings` removes its key."""
 
     hosts: tuple[str, ...]
+    added: tuple[str, ...] = ()
     replaced: str | None
     removed: tuple[str, ...]
     settings: Mapping[str, str]
@@ -49,13 +50,18 @@ class Draft:
 def draft_of(directory: Path, wishes: Wishes) -> Draft:
     """Only reads. Raises ConfigurationError, OSError."""
     stored = _stored(directory, wishes)
-    has_store_secret = sources.store_secret_file(directory).exists()
+    has_store_secret = sources.has_store_secret(directory)
     cluster = stored or Cluster(deployment=secrets.token_hex(16), settings={})
     moved = Moved(cluster)
     if wishes.edited != "replace":
         moved = with_edited_settings(directory, cluster, has_store_secret=has_store_secret)
     cluster = with_hosts(
-        moved.cluster, wishes.hosts, replaced=wishes.replaced, removed=wishes.removed, installs=wishes.installs
+        moved.cluster,
+        wishes.hosts,
+        added=wishes.added,
+        replaced=wishes.replaced,
+        removed=wishes.removed,
+        installs=wishes.installs,
     )
     cluster = _with_settings(cluster, wishes)
     if wishes.store_secret is not None and not (wishes.store_secret.strip() and "object.store.url" in cluster.settings):
@@ -63,19 +69,35 @@ def draft_of(directory: Path, wishes: Wishes) -> Draft:
             "--store-secret-file needs a file with a key, and an object store such as that of --backup"
         )
     advice = node_settings.check(cluster, has_store_secret=has_store_secret or wishes.store_secret is not None)
-    notes = (*moved.notes, *advice, *_notes_on(cluster, stored, wishes))
+    # Advice is given by the run that earns it, and not by every later one.
+    known = _earlier_advice(stored, has_store_secret=has_store_secret)
+    notes = (*moved.notes, *(each for each in advice if each not in known), *_notes_on(cluster, stored, wishes))
     return Draft(cluster=cluster, stored=stored, notes=notes, left=moved.left)
+
+
+def _earlier_advice(stored: Cluster | None, *, has_store_secret: bool) -> list[str]:
+    try:
+        return [] if stored is None else node_settings.check(stored, has_store_secret=has_store_secret)
+    except ConfigurationError:  # this run corrects it
+        return []
+
+
+def described_in(directory: Path) -> Cluster:
+    """Raises ConfigurationError, OSError."""
+    if not (description := directory / FILE).exists():
+        raise ConfigurationError(f"there is no cluster in the directory {directory}: name its directory with --out")
+    return decode(read_bounded(description, SETTINGS), str(description))
 
 
 def _stored(directory: Path, wishes: Wishes) -> Cluster | None:
     description = directory / FILE
     if description.exists():
-        return decode(read_bounded(description, SETTINGS), str(description))
+        return described_in(directory)
     if any(directory.glob("*/bundle.json")):
         raise ConfigurationError(
             f"{description} is missing, and it has the node ids of the bundles there: restore it, or use --recover"
         )
-    if wishes.renews or wishes.replaced or wishes.removed or (wishes.installs and not wishes.hosts):
+    if wishes.renews or wishes.added or wishes.replaced or wishes.removed or (wishes.installs and not wishes.hosts):
         raise ConfigurationError(
             f"there is no cluster to change in the directory {directory}: name that of the first run with --out, "
             "or list the hosts of a new cluster"

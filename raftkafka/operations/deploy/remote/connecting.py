@@ -23,9 +23,7 @@ def connect_all(ssh: Ssh, draft: Draft, ends: ExitStack) -> tuple[list[Host], di
         try:
             return connect(ssh, node.host, node.node_id, names, ends)
         except UnreachableError as error:
-            if node.host not in earlier:
-                raise
-            raise HostError(f"{error}; if that machine is permanently gone, use --replace or --remove") from error
+            raise HostError(_with_remedy(str(error), node.host, is_known=node.host in earlier)) from error
 
     say(f"checking {len(names)} hosts")
     try:
@@ -34,6 +32,19 @@ def connect_all(ssh: Ssh, draft: Draft, ends: ExitStack) -> tuple[list[Host], di
         say("nothing was changed")
         raise
     return hosts, _leaving(ssh, draft.cluster, ends)
+
+
+def _with_remedy(failure: str, host: str, *, is_known: bool) -> str:
+    """`failure` ends with the last line of `ssh`."""
+    failure = failure.removesuffix(".")
+    if "Host key verification failed" in failure:
+        forget = f"If the machine was replaced, forget its old key with ssh-keygen -R {host}. " if is_known else ""
+        return f"{failure}. {forget}Accept its key with ssh {host}"
+    if "Permission denied" in failure:
+        return (
+            f"{failure}. Your SSH configuration chooses the user and the key, or an option such as --ssh 'ssh -l NAME'"
+        )
+    return f"{failure}. If that machine is permanently gone, use --replace or --remove" if is_known else failure
 
 
 def _leaving(ssh: Ssh, cluster: Cluster, ends: ExitStack) -> dict[str, Host]:

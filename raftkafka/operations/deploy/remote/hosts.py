@@ -34,6 +34,8 @@ class Facts:
     lacks_share: bool
     further_nodes: Sequence[int]
     user_id: int | None
+    earlier_store_secrets: Sequence[str]
+    """The SHA-256 of each key of the object store that the machine has had before."""
     build: str
     builds: Sequence[str]
     running_build: str
@@ -44,6 +46,8 @@ class Facts:
     """The node serves, has its vote and has caught up."""
     is_outdated: bool
     """The node runs with older files or an older program than the machine has."""
+    has_fallback: bool
+    """The machine remembers what the node ran before a change, from which it has not been seen to come back."""
 
 
 class Host:
@@ -55,6 +59,8 @@ class Host:
         self.name, self.node_id = session.name, node_id
         self.probed = {name: values[0] for name, values in probed.items()}
         self.session = session
+        self.program = RK
+        """The `rk` that this run calls there."""
         self.look()
 
     def look(self) -> None:
@@ -76,15 +82,15 @@ class Host:
         script = ["bash", "install.sh", "node", "--from", "deploy", "--python", self.probed["python"], *words]
 
         def show(line: str) -> None:
-            if line.startswith(("saved ", "fetching ", "compiling ", "/")):
+            if line.startswith(("saved ", "compiling ", "/")):
                 self.say(line)
 
         self.session.output(*script, show=show)
 
-    def rk(self, *words: object, is_shown: bool = False) -> Finished:
+    def rk(self, *words: object, show: Callable[[str], None] | None = None) -> Finished:
         """Run `rk` with the cluster secret, so that neither a password nor a route from the operator's machine is needed."""
-        command = [RK, *words, "--server-properties", f"{ETC}/server-{self.node_id}.properties"]
-        return self.session.run(*command, show=self.say if is_shown else None, only_waits=True)
+        command = [self.program, *words, "--server-properties", f"{ETC}/server-{self.node_id}.properties"]
+        return self.session.run(*command, show=show, only_waits=True)
 
 
 def connect(ssh: Ssh, name: str, node_id: int, others: Sequence[str], ends: ExitStack) -> Host:

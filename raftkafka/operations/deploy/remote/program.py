@@ -1,8 +1,7 @@
-"""The program that `rk deploy --install` brings to the hosts, as wheels.
+"""The program that `rk deploy --install` brings to the hosts: raftkafka's own files, and the wheels of its locked libraries.
 
-By default it is this very installation: raftkafka and its libraries are packed again from their installed files, so no
-registry is needed if the hosts are like this machine. Invariant: a build's name depends only on raftkafka's sources and
-extras, so two operators with the same release restart no node for each other.
+Invariant: a build's name depends only on the sources and the lock. So two operators with the same release restart no
+node for each other, however they have installed it, and a new version of a library is a new build.
 """
 
 from __future__ import annotations
@@ -11,12 +10,14 @@ import base64
 import hashlib
 import io
 import re
+import sys
 import tarfile
 import zipfile
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Mapping
 from functools import cached_property
 from importlib import metadata
 from pathlib import Path
+from types import MappingProxyType
 from typing import Final
 
 import raftkafka
@@ -26,90 +27,85 @@ from raftkafka.model.compiled import loader
 from raftkafka.model.compiled.sources import GENERATED, RUNTIME, SOURCES, STAMP
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.operations.deploy import packaged
+from raftkafka.operations.deploy.remote.libraries import Libraries, SupplyError, Target
 
-EXTRAS: Final = ("otel", "registry")
-"""The extras that a node can use."""
 _DEPLOY: Final = "raftkafka/operations/deploy"
+_LOCK: Final = f"{_DEPLOY}/{packaged.LOCK}"
 _WHEEL: Final = b"Wheel-Version: 1.0\nGenerator: rk deploy\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
-_OF_AN_INSTALLATION: Final = frozenset({"INSTALLER", "RECORD", "REQUESTED", "direct_url.json"})
-_REQUIREMENT: Final = re.compile(r"(?P<name>[\w.-]+)\s*(?:\[(?P<extras>[^\]]*)\])?")
-_EXTRA: Final = re.compile(r"""extra\s*==\s*["']([^"']+)""")
 _GLIBC: Final = re.compile(rb"GLIBC_(\d+)\.(\d+)")
 
 
 class Program:
-    """`files` are raftkafka's own by their names in a wheel. `libraries` gives the other wheels by their file names."""
+    """`files` are raftkafka's own by their names in a wheel. `wheels` are libraries that came with them."""
 
-    def __init__(
-        self, files: Mapping[str, bytes], extras: Collection[str], libraries: Callable[[], Mapping[str, bytes]]
-    ) -> None:
-        self._files, self._extras, self._libraries = files, sorted(extras), libraries
+    def __init__(self, files: Mapping[str, bytes], wheels: Mapping[str, bytes] = MappingProxyType({})) -> None:
+        self._files, self._libraries = files, Libraries(files[_LOCK].decode(), wheels)
         [self._info] = {name.partition("/")[0] for name in files if ".dist-info/" in name}
         self.version = self._info.removeprefix("raftkafka-").removesuffix(".dist-info")
         sources = hashlib.sha256()
         for name in sorted(files):
             if name.startswith("raftkafka/") and not _is_built(name):
                 sources.update(name.encode() + hashlib.sha256(files[name]).digest())
-        self._base = f"{self.version}-{sources.hexdigest()[:8]}"
-        self.build = "+".join([self._base, *self._extras])
+        self.build = f"{self.version}-{sources.hexdigest()[:8]}"
 
-    def is_like(self, build: str, needed: Collection[str]) -> bool:
-        """Whether a host's build has these sources, and the needed extras."""
-        base, *extras = build.split("+")
-        return base == self._base and set(needed) <= set(extras)
+    def shipment(self, probed: Mapping[str, str]) -> dict[str, bytes]:
+        """The wheels for a host with these facts of deploy/prerequisites.sh. Raises SupplyError."""
+        target = Target.of(probed)
+        if target.python != sys.version_info[:2]:
+            raise SupplyError(f"this release has no compiled code for its {target}: {probed['get-python']}")
+        if GENERATED not in self._files:
+            raise SupplyError(f"this rk has no compiled code to give it ({loader.defect()}), or give --archive")
+        if "compiler" in probed and not self._is_compiled_for(probed["suffix"], target):
+            raise SupplyError(
+                f"this rk has no compiled code for {target}. Give --archive with one that make dist has built on "
+                f"such a machine, or let the host compile it: {probed['compiler']}"
+            )
+        return {**self._libraries.wheels(target), f"raftkafka-{self.version}-py3-none-any.whl": self._wheel}
 
-    def is_compiled_for(self, suffix: str, libc: str) -> bool:
-        """`suffix` is the ending of the host's compiled modules, and `libc` is like `glibc 2.36`."""
+    def _is_compiled_for(self, suffix: str, target: Target) -> bool:
         names = [name.replace(".", "/") + suffix for name in (RUNTIME, STAMP, *SOURCES)]
         if not all(name in self._files for name in names):
             return False
         needed = [(int(major), int(minor)) for name in names for major, minor in _GLIBC.findall(self._files[name])]
-        return max(needed, default=()) <= tuple(map(int, re.findall(r"\d+", libc)[:2]))
-
-    @property
-    def has_generated_c(self) -> bool:
-        """Whether a host of another kind can compile the modules."""
-        return GENERATED in self._files
-
-    @property
-    def has_pip(self) -> bool:
-        return any(name.startswith("wheels/pip-") for name in self.shipment)
-
-    def description(self, build: str) -> dict[str, bytes]:
-        """The file from which install.sh reads what to install."""
-        extras = f"[{','.join(self._extras)}]" if self._extras else ""
-        return {"PROGRAM": f"{build} {self.version} {extras}\n".encode()}
+        return max(needed, default=()) <= target.glibc
 
     @cached_property
-    def shipment(self) -> dict[str, bytes]:
-        """The wheels, and their versions as pip's constraints. Any Python takes ours, and skips modules that do not fit."""
-        libraries = self._libraries()
-        ours = _packed({**self._files, f"{self._info}/WHEEL": _WHEEL}, self._info)
-        wheels = {**libraries, f"raftkafka-{self.version}-py3-none-any.whl": ours}
-        versions = "".join(["==".join(name.split("-")[:2]) + "\n" for name in libraries])
-        return {"CONSTRAINTS": versions.encode(), **{f"wheels/{name}": content for name, content in wheels.items()}}
+    def _wheel(self) -> bytes:
+        """Any Python takes it, and skips the compiled modules that do not fit."""
+        packed, record = io.BytesIO(), f"{self._info}/RECORD"
+        files = {name: content for name, content in self._files.items() if name != record}
+        files[f"{self._info}/WHEEL"] = _WHEEL
+        with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as wheel:
+            rows = []
+            for name, content in files.items():
+                wheel.writestr(name, content)
+                digest = base64.urlsafe_b64encode(hashlib.sha256(content).digest()).decode().rstrip("=")
+                rows.append(f'"{name}",sha256={digest},{len(content)}\n')
+            wheel.writestr(record, "".join([*rows, f"{record},,\n"]))
+        return packed.getvalue()
 
 
-def this_program(needed: Collection[str]) -> Program:
-    """With the `needed` extras, and those that are installed here. Raises ConfigurationError, OSError."""
-    ours = _installed("raftkafka")
+def this_program() -> Program:
+    """Raises ConfigurationError, OSError."""
+    # A checkout's `*.egg-info` may come first, and has no METADATA.
+    ours = next((each for each in metadata.distributions(name="raftkafka") if each.read_text("METADATA")), None)
     if ours is None:
         raise ConfigurationError("this rk is not installed, so it cannot be packed: pip install it, or give --archive")
     root = Path(raftkafka.__file__).parent
-    paths = [path for path in root.rglob("*") if path.is_file() and "__pycache__" not in path.parts]
-    files = {path.relative_to(root.parent).as_posix(): path.read_bytes() for path in paths}
+    names = {path.relative_to(root.parent).as_posix(): path for path in root.rglob("*") if path.is_file()}
+    files = {name: path.read_bytes() for name, path in names.items() if not re.search(r"/\.|/__pycache__/|~$", name)}
     if loader.changed_file():  # what was built belongs to other sources
         files = {name: content for name, content in files.items() if not _is_built(name)}
+    files[_LOCK] = packaged.lock()
     files |= {f"{_DEPLOY}/rules/{name}": content for name, content in packaged.rules().items()}
     files |= {f"{_DEPLOY}/kit/{name}": content for name, content in packaged.kit().items()}
     files |= {f"{runbooks.IN_PACKAGE}/{name}": content for name, content in runbooks.runbooks().items()}
     for name in ("METADATA", "entry_points.txt"):
         files[f"raftkafka-{ours.version}.dist-info/{name}"] = (ours.read_text(name) or "").encode()
-    extras = {*needed, *(extra for extra in EXTRAS if _has_extra(ours, extra))}
-    return Program(files, extras, lambda: dict(_wheels_of([*_requirements(ours, extras), ("pip", set())])))
+    return Program(files)
 
 
-def archived_program(path: Path, needed: Collection[str]) -> Program:
+def archived_program(path: Path) -> Program:
     """The program in an archive of `make dist`. Raises ConfigurationError."""
     try:
         with tarfile.open(fileobj=io.BytesIO(read_bounded(path, BULK))) as archive:
@@ -120,61 +116,10 @@ def archived_program(path: Path, needed: Collection[str]) -> Program:
             files = {name: wheel.read(name) for name in wheel.namelist() if not name.endswith("/")}
     except (tarfile.TarError, zipfile.BadZipFile, EOFError, ValueError) as error:
         raise ConfigurationError(f"{path} is no archive of make dist, or is damaged") from error
-    return Program(files, {*needed, "registry"}, lambda: wheels)
+    if _LOCK not in files:
+        raise ConfigurationError(f"{path} has a release before 0.7.0: install it with the rk of that release")
+    return Program(files, wheels)
 
 
 def _is_built(name: str) -> bool:
     return name.endswith(".so") or name == GENERATED
-
-
-def _installed(name: str) -> metadata.Distribution | None:
-    # A checkout's `*.egg-info` may come first, and describes no wheel.
-    return next((each for each in metadata.distributions(name=name) if each.read_text("WHEEL")), None)
-
-
-def _has_extra(package: metadata.Distribution, extra: str) -> bool:
-    always = dict(_requirements(package, ()))
-    return all(_installed(name) for name, _ in _requirements(package, {extra}) if name not in always)
-
-
-def _requirements(package: metadata.Distribution, extras: Collection[str]) -> Iterator[tuple[str, set[str]]]:
-    """Each with its own extras. Other markers are ignored: pip on the host skips what it does not need."""
-    for text in package.requires or ():
-        found, of_extras = _REQUIREMENT.match(text), _EXTRA.findall(text)
-        if found and (not of_extras or not set(of_extras).isdisjoint(extras)):
-            yield found["name"], set(filter(None, map(str.strip, (found["extras"] or "").split(","))))
-
-
-def _wheels_of(wanted: list[tuple[str, set[str]]]) -> Iterator[tuple[str, bytes]]:
-    """The installed ones of these libraries and of what they need."""
-    seen: dict[str, set[str]] = {}
-    while wanted:
-        name, extras = wanted.pop()
-        package, name = _installed(name), re.sub(r"[-_.]+", "_", name).lower()
-        if package is None or not package.files or (name in seen and extras <= seen[name]):
-            continue
-        if name not in seen:
-            yield _wheel_of(package, name)
-        seen[name] = seen.get(name, set()) | extras
-        wanted += _requirements(package, extras)
-
-
-def _wheel_of(package: metadata.Distribution, name: str) -> tuple[str, bytes]:
-    paths = [path for path in package.files or () if path.parts[0] != ".." and "__pycache__" not in path.parts]
-    files = {path.as_posix(): path.read_binary() for path in paths if Path(path.locate()).is_file()}
-    [info] = {path.parts[0] for path in paths if path.parts[0].endswith(".dist-info")}
-    tags = [each.split("-") for each in re.findall(r"^Tag: (\S+)", package.read_text("WHEEL") or "", re.MULTILINE)]
-    tag = "-".join([".".join(sorted(set(parts))) for parts in zip(*tags, strict=True)])
-    return f"{name}-{package.version}-{tag}.whl", _packed(files, info)
-
-
-def _packed(files: Mapping[str, bytes], info: str) -> bytes:
-    packed, record = io.BytesIO(), []
-    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as wheel:
-        for name, content in files.items():
-            if name.removeprefix(f"{info}/") not in _OF_AN_INSTALLATION:
-                wheel.writestr(name, content)
-                digest = base64.urlsafe_b64encode(hashlib.sha256(content).digest()).decode().rstrip("=")
-                record.append(f'"{name}",sha256={digest},{len(content)}\n')
-        wheel.writestr(f"{info}/RECORD", "".join([*record, f"{info}/RECORD,,\n"]))
-    return packed.getvalue()

@@ -85,7 +85,7 @@ class Prometheus:
     """The service on the host `name`. Only `install`, after `compare`, and `forget` change it. All methods raise HostError."""
 
     def __init__(self, ssh: Ssh, name: str, ends: ExitStack) -> None:
-        host = None if name == socket.gethostname().lower() else name
+        host = ssh_name(name)
         probed = ssh.probe(host)
         if "root" not in probed:
             raise HostError(f"{name}: {probed['missing'][0]}")
@@ -218,6 +218,11 @@ class Prometheus:
     def _run(self, script: str, *names: str) -> None:
         if failure := self._failure_of(script, *names):
             raise HostError(f"{self.name}: {failure}")
+
+
+def ssh_name(name: str) -> str | None:
+    """None for this machine, which needs no SSH."""
+    return None if name == socket.gethostname().lower() else name
 
 
 def _addresses_in(targets: bytes) -> list[str]:

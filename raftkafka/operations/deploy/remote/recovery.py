@@ -12,7 +12,6 @@ from pathlib import Path
 
 from raftkafka._input_files import SETTINGS, read_bounded
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.escaping import shell_word
 from raftkafka.operations.authority_files import CERTIFICATE, KEY
 from raftkafka.operations.deploy import node_settings, packaged, sources
 from raftkafka.operations.deploy.cluster import FILE, Cluster, Node, canonical, encode
@@ -21,10 +20,11 @@ from raftkafka.operations.deploy.directory import hide_secrets_from_git
 from raftkafka.operations.deploy.logins import PROMETHEUS
 from raftkafka.operations.deploy.membership import HOSTS_MIN, with_voters
 from raftkafka.operations.deploy.remote.guards import Brokers
-from raftkafka.operations.deploy.remote.hosts import RK, Host, connect, on_each
+from raftkafka.operations.deploy.remote.hosts import Host, connect, on_each
 from raftkafka.operations.deploy.remote.live_cluster import LiveCluster
 from raftkafka.operations.deploy.remote.prometheus import Prometheus
 from raftkafka.operations.deploy.remote.rotation import SECRET
+from raftkafka.operations.deploy.remote.secrets_check import setting_command
 from raftkafka.operations.deploy.remote.session import HostError, Ssh
 from raftkafka.operations.private_files import PRIVATE, PUBLIC, locked, replace_file, save_copy
 from raftkafka.operations.terminal.output import say
@@ -50,7 +50,7 @@ def recover(directory: Path, names: Sequence[str], ssh_command: Sequence[str]) -
         for name, content, mode in _files(cluster, hosts):
             _write(directory / name, content, mode)
         if password:
-            _write(directory / sources.SECRETS / f"{PROMETHEUS}.password", f"{password}\n".encode(), PRIVATE)
+            _write(sources.password_file(directory, PROMETHEUS), f"{password}\n".encode(), PRIVATE)
         for node in cluster.nodes:  # an outdated copy would count as an edit
             if (path := directory / settings_name(node)).exists():
                 save_copy(path, "edited")
@@ -166,8 +166,9 @@ def _write(path: Path, content: bytes, mode: int) -> None:
 def _what_is_missing(directory: Path, host: Host) -> Iterator[str]:
     """The hosts have neither passwords nor the authority's key."""
     for path in sources.create_missing_passwords(directory):
-        settings = f"{node_settings.ETC}/server-{host.node_id}.properties"
-        command = f"ssh {host.name} sudo {RK} user set {path.stem} --server-properties {settings} < {shell_word(path)}"
-        yield f"{path} has a new password, which the cluster does not know. Put the old one there, or run: {command}"
+        yield (
+            f"{path} has a new password, which the cluster does not know. Put the old one there. Or replace it, "
+            f"which locks out all who use the old one: {setting_command(host, path)}"
+        )
     if not (key := directory / sources.CERTS / KEY).exists():
         yield f"{key} is on no host. A renewal and a new host need it: restore it, or follow the runbook change-the-authority"

@@ -6,7 +6,8 @@ failure ends the run. Nodes that are down come first, because the cluster cannot
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 
 from raftkafka.operations.deploy.cluster import Cluster
 from raftkafka.operations.deploy.node_settings import RAFT_PORT
@@ -14,7 +15,21 @@ from raftkafka.operations.deploy.remote.hosts import Host, on_each
 from raftkafka.operations.deploy.remote.live_cluster import LiveCluster
 from raftkafka.operations.deploy.remote.plan import Work
 from raftkafka.operations.deploy.remote.rotation import Rotation
+from raftkafka.operations.deploy.remote.session import HostError
 from raftkafka.operations.terminal.output import say
+
+
+@contextmanager
+def resumable() -> Iterator[None]:
+    """Tell the operator what to do if the steps inside do not finish."""
+    try:
+        yield
+    except HostError:
+        say("the run has stopped half way, for the reason below; once that is mended, repeat the command")
+        raise
+    except BaseException:  # Ctrl-C too
+        say("the run has stopped half way; repeat the command to continue it")
+        raise
 
 
 class Rollout:
@@ -60,6 +75,8 @@ class Rollout:
         on_each([work.host for work in works], self._live.await_ready)
 
     def _install(self, work: Work, rotation_round: int = 0) -> None:
+        if work.restarts and work.host.facts.is_serving:
+            work.host.step("remember", work.node.node_id)
         if work.installs:
             work.host.install_script(*work.options, "--until", "installed")
         if work.is_new and self._rotation is not None and rotation_round:
@@ -82,7 +99,7 @@ class Rollout:
         host.say(f"node {host.node_id} and its secrets are removed; its data and settings stay")
 
     def _restart(self, works: Mapping[Host, Work]) -> None:
-        on_each([host for host in works if not host.facts.is_ready], self._live.await_ready)
+        on_each([host for host, work in works.items() if work.is_awaited], self._live.await_ready)
         for host in self._live.in_restart_order([host for host, work in works.items() if work.installs]):
             self._install(works[host])
             if works[host].restarts:

@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
@@ -18,8 +19,13 @@ from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.frozen import frozen
 from raftkafka.operations.terminal.output import say
 
-_OPTIONS: Final = ("-T", "-oConnectTimeout=15", "-oServerAliveInterval=5", "-oServerAliveCountMax=6")
-_PREFIX: Final = b"raftkafka "
+_OPTIONS: Final = ("-T", "-oRemoteCommand=none")
+_UNLESS_CONFIGURED: Final = {
+    b"connecttimeout none": "-oConnectTimeout=15",
+    b"serveraliveinterval 0": "-oServerAliveInterval=10",
+}
+"""Without them, a dead host holds a run for minutes. The keys are what `ssh -G` prints if the operator has no value."""
+_PREFIX: Final = b"#rk-deploy "
 _START: Final = 'import json; exec(json.loads(open(0, "rb", 0, closefd=False).readline()))'
 """It reads without a buffer, which would take the agent's first requests with it."""
 PING_S: Final = 10.0
@@ -27,6 +33,7 @@ PIECE_BYTES: Final = 1 << 20
 PROBE_MAX_S: Final = 300.0
 """It includes the time in which the operator answers the questions of `ssh`."""
 END_MAX_S: Final = 5.0
+DETAILS_MAX: Final = 60
 
 
 class HostError(RaftKafkaError):
@@ -43,6 +50,8 @@ class Finished:
     out: str
     reason: str
     """The last line of the command's errors."""
+    details: Sequence[str] = ()
+    """The lines before it."""
 
 
 class Ssh:
@@ -52,9 +61,15 @@ class Ssh:
         self._command = command
         self.kit = kit
         self._passwords: list[str] = []
+        self._timeouts: dict[str, list[str]] = {}
 
     def line(self, host: str | None, words: Sequence[str]) -> list[str]:
-        return list(words) if host is None else [*self._command, *_OPTIONS, "--", host, shlex.join(words)]
+        if host is None:
+            return list(words)
+        if host not in self._timeouts:
+            configured = _ran([*self._command, *_OPTIONS, "-G", "--", host], host, b"").stdout.splitlines()
+            self._timeouts[host] = [option for unset, option in _UNLESS_CONFIGURED.items() if unset in configured]
+        return [*self._command, *_OPTIONS, *self._timeouts[host], "--", host, shlex.join(words)]
 
     def probe(self, host: str | None, others: Sequence[str] = ()) -> dict[str, list[str]]:
         """The facts of deploy/prerequisites.sh by name. Raises HostError."""
@@ -88,13 +103,7 @@ class Ssh:
         return sudo, f"{self._passwords[-1]}\n".encode()
 
     def _once(self, host: str | None, words: Sequence[str], given: bytes) -> subprocess.CompletedProcess[bytes]:
-        line = self.line(host, words)
-        try:
-            return subprocess.run(line, input=given, capture_output=True, timeout=PROBE_MAX_S, check=False)
-        except FileNotFoundError:
-            raise HostError(f"{line[0]} is not installed on this machine") from None
-        except subprocess.TimeoutExpired:
-            raise HostError(f"{host}: no answer within {PROBE_MAX_S:g} s") from None
+        return _ran(self.line(host, words), host, given)
 
 
 class Session:
@@ -128,9 +137,11 @@ class Session:
         return self._finished(show)
 
     def output(self, *command: object, show: Callable[[str], None] | None = None, only_waits: bool = False) -> str:
-        """Like `run`, but a command that fails raises HostError."""
+        """Like `run`, but a command that fails shows its errors, and raises HostError with the last line."""
         done = self.run(*command, show=show, only_waits=only_waits)
         if done.code:
+            for line in done.details:
+                say(f"{self.name}: {line}")
             raise HostError(f"{self.name}: {done.reason or f'{command[0]} has ended with {done.code}'}")
         return done.out
 
@@ -149,13 +160,14 @@ class Session:
     def _finished(self, show: Callable[[str], None] | None) -> Finished:
         assert self._process.stdout is not None
         out: list[str] = []
-        reason = ""
+        errors: deque[str] = deque(maxlen=DETAILS_MAX)
         for line in self._process.stdout:
             message = json.loads(line.removeprefix(_PREFIX)) if line.startswith(_PREFIX + b"{") else {}
             if "code" in message:
-                reason = reason.removeprefix("install.sh: ").removeprefix("rk: ")
-                return Finished(code=message["code"], out="\n".join(out), reason=reason)
-            reason = message.get("err") or reason
+                reason = errors.pop().removeprefix("install.sh: ").removeprefix("rk: ") if errors else ""
+                return Finished(code=message["code"], out="\n".join(out), reason=reason, details=tuple(errors))
+            if message.get("err", "").strip():
+                errors.append(message["err"])
             if "out" in message:
                 out.append(message["out"])
                 if show is not None and message["out"].strip():
@@ -186,6 +198,15 @@ class Session:
             self._process.wait(END_MAX_S)
         self._errors.seek(0)
         return HostError(f"{self.name}: {_last_line(self._errors.read()) or 'the connection has ended'}")
+
+
+def _ran(line: Sequence[str], host: str | None, given: bytes) -> subprocess.CompletedProcess[bytes]:
+    try:
+        return subprocess.run(line, input=given, capture_output=True, timeout=PROBE_MAX_S, check=False)
+    except FileNotFoundError:
+        raise HostError(f"{line[0]} is not installed on this machine") from None
+    except subprocess.TimeoutExpired:
+        raise HostError(f"{host}: no answer within {PROBE_MAX_S:g} s") from None
 
 
 def _last_line(errors: bytes) -> str:
