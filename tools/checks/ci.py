@@ -98,7 +98,7 @@ PARTS = with_pytest(
             "coordinators/rules/shares coordinators/shares handlers/apis/share_*.py client/share client/jobs "
             "client/admin client/retry_*.py "
             "client/producer tasks django cli/commands/worker cli/commands/jobs cli/commands/group",
-            "docs/guides/tasks.md",
+            "docs/guides/tasks.md docs/guides/testing.md",
         ),
         _feature(
             "schedules",
@@ -180,7 +180,8 @@ PARTS = with_pytest(
             "machines",
             commands=("python -m tests.deployment.machines --only short",),
             inputs=_inputs(
-                _DEPLOYMENT, "deploy tests/deployment/machines tests/deployment/systemd docs/operations ops/prometheus"
+                _DEPLOYMENT,
+                "README.md deploy tests/deployment/machines tests/deployment/systemd docs/operations ops/prometheus",
             ),
         ),
         Part(

@@ -71,6 +71,7 @@ TESTS = with_pytest(
         Part("stores", tests="integration/stores", needs=".tools/stores"),
         Part("ceph", tests="integration/stores/test_ceph.py"),
         Part("systemd", commands=("python -m tests.deployment.systemd",)),
+        Part("machines-repairs", commands=("python -m tests.deployment.machines --only repairs",)),
         Part("machines", commands=("python -m tests.deployment.machines --only life",)),
         Part(
             "containers",

@@ -1,4 +1,4 @@
-"""`make test-machines`: build the archive, boot the machines, and follow docs/operations/deploying.md on them."""
+"""`make test-machines`: boot the machines, and follow docs/operations/deploying.md on them."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from pathlib import Path
 
 from tests.deployment.machines.life import Life
 from tests.deployment.machines.logins import why_no_logins
+from tests.deployment.machines.repairs import Repairs
 from tests.deployment.machines.site import Site
 from tests.deployment.machines.story import Story
 from tests.deployment.machines.upgrade import Upgrade, previous_archive
@@ -21,13 +22,15 @@ from tests.support.faults.hosts import why_no_hosts
 from tests.support.monitoring.prometheus_server import why_no_prometheus
 from tests.support.plugins.skips import is_refused
 
+STORIES = {"short": Story, "life": Life, "repairs": Repairs}
+
 
 def main() -> int:
     parser = argparse.ArgumentParser(description="Deploy a secured cluster on three machines with a booted systemd.")
-    parser.add_argument("--archive", type=Path, help="take this archive of `make dist` in place of making one")
+    parser.add_argument("--archive", type=Path, help="upgrade to this archive of `make dist` in place of making one")
     parser.add_argument(
         "--only",
-        choices=["short", "life", "upgrade"],
+        choices=[*STORIES, "upgrade"],
         help="one story; short is the beginning of life: the installation, a reboot, the console and the alerts",
     )
     options = parser.parse_args()
@@ -35,12 +38,12 @@ def main() -> int:
         print(f"skipped: {reason}", file=sys.stderr)
         return int(is_refused(reason))
     began = time.monotonic()
-    with tempfile.TemporaryDirectory() as scratch:
-        archive = options.archive or make_archive(Path(scratch, "present"))
-        if options.only != "upgrade":
-            with Site() as site:
-                tell(site, (Story if options.only == "short" else Life)(site, archive).chapters())
-        if options.only in (None, "upgrade"):
+    for name in STORIES.keys() & ([options.only] if options.only else ["life", "repairs"]):
+        with Site() as site:
+            tell(site, STORIES[name](site).chapters())
+    if options.only in (None, "upgrade"):
+        with tempfile.TemporaryDirectory() as scratch:
+            archive = options.archive or make_archive(Path(scratch, "present"))
             previous = previous_archive(Path(scratch, "previous"))
             with Site() as site:
                 tell(site, Upgrade(site, archive, previous).chapters())

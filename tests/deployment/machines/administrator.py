@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import json
 import shutil
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 from tests.deployment.machines.obstacles import until_none
 from tests.deployment.machines.site import Site, shell, side_by_side
+from tests.deployment.machines.workstation import CHECKOUT, readme_installation
 from tests.deployment.systemd.machine import Machine
+from tests.support.service_python import PYTHON
 
 DIRECTORY: Final = "/root/cluster"
 """Where the manual's `rk deploy` writes."""
@@ -27,12 +29,15 @@ class Administrator:
         self._site = site
         self._exports: list[str] = []
 
+    def install_by_readme(self) -> None:
+        self.run(f"cd {CHECKOUT}\n{readme_installation()}ln -s $VIRTUAL_ENV/bin/rk /usr/local/bin/rk")
+
     def install_wheel(self, archive: Path) -> None:
         """Give the administrator the `rk` of the archive's wheel, in a virtual environment."""
         self.run("rm -rf wheel venv")
         unpack(archive, self._site.admin, "wheel")
         install = "venv/bin/pip install --quiet --no-index --no-compile --find-links wheel/wheels 'raftkafka[registry]'"
-        self.run(f"python3.15 -m venv venv && {install} && rm -r wheel && ln -sf /root/venv/bin/rk /usr/local/bin/rk")
+        self.run(f"{PYTHON} -m venv venv && {install} && rm -r wheel && ln -sf /root/venv/bin/rk /usr/local/bin/rk")
 
     def follow(self, commands: Sequence[str]) -> str:
         """Return the output of the last command."""
@@ -45,6 +50,21 @@ class Administrator:
 
     def run(self, command: str, *, code: int = 0) -> str:
         return shell(self._site.admin, command, code=code, prelude="\n".join(self._exports))
+
+    def kill_after(self, command: str, is_last: Callable[[str], bool]) -> str:
+        """Kill the command and its ssh processes. Return what it has printed."""
+        script = f"cd /root; echo $$; PYTHONUNBUFFERED=1 exec {command}"
+        lines = []
+        with self._site.admin.start("setsid", "bash", "-c", script) as process:
+            assert process.stdout is not None
+            group = int(process.stdout.readline())
+            for line in process.stdout:
+                lines.append(line)
+                if is_last(line):
+                    self._site.admin.run("bash", "-c", f"kill -KILL -- -{group}", check=False)
+                    break
+        print(f"killed after: {lines[-1]}", end="", flush=True)
+        return "".join(lines)
 
     def read(self, path: str) -> str:
         return self._site.admin.path(f"{DIRECTORY}/{path}").read_text()

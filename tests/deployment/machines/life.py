@@ -1,6 +1,7 @@
 """The later life of a deployed cluster: each change of the manual, and the runs that go wrong.
 
-From `start_load` to `end_load`, an application writes and reads without a pause. upgrade.py has the upgrade.
+From `start_load` to `end_load`, an application writes and reads without a pause. repairs.py has the troubles of
+builds, and upgrade.py the upgrade.
 """
 
 from __future__ import annotations
@@ -8,18 +9,18 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Callable
-from pathlib import Path
 from typing import Final
 
-from tests.deployment.machines.application import Application
 from tests.deployment.machines.obstacles import until_none
-from tests.deployment.machines.site import ADMIN, NODES, Site, host_name, shell, side_by_side
-from tests.deployment.machines.story import NOTHING_TO_DO, Story
+from tests.deployment.machines.repairs import PACKAGE, Repairs
+from tests.deployment.machines.site import ADMIN, NODES, host_name, shell, side_by_side
+from tests.deployment.machines.story import NOTHING_TO_DO
 from tests.deployment.systemd.machine import Machine
 
 SECTIONS: Final = (
     "Install",
     "Change a setting",
+    "Restart all nodes",
     "Renew the certificates",
     "Change the cluster secret",
     "Add or remove a host",
@@ -28,23 +29,18 @@ SECTIONS: Final = (
     "Recover from the loss of all machines",
     "The directory",
 )
-"""The sections of the manual that this story and that of the upgrade run."""
+"""The sections of the manual that the stories run."""
 LASTING_RISK: Final = 4
 """The exit code of `may-stop` if waiting cannot help."""
-RUNS_MAX: Final = 80
 
 
-class Life(Story):
-    def __init__(self, site: Site, archive: Path) -> None:
-        super().__init__(site, archive)
-        self._application = Application(site, self._admin)
-
+class Life(Repairs):
     def chapters(self) -> list[Callable[[], None]]:
         first = [self.install, self.use, self.reboot, self.console, self.quiet, self.alerts, self.start_load]
         changes = [self.settings, self.renewal, self.wrong_renewal, self.rotation, self.registry, self.growth]
-        troubles = [self.refusals, self.failing_node, self.interruptions, self.replacement]
-        last = [self.second_operator, self.lost_directory, self.full_console, self.end_load, self.loss_of_all_data]
-        return [*first, *changes, *troubles, *last]
+        troubles = [self.refusals, self.failing_node, self.replacement]
+        operators = [self.second_operator, self.older_secrets, self.forgotten_prometheus, self.lost_directory]
+        return [*first, *changes, *troubles, *operators, self.full_console, self.end_load, self.loss_of_all_data]
 
     def quiet(self) -> None:
         self._monitoring.wait_until_quiet(len(NODES))
@@ -100,7 +96,7 @@ class Life(Story):
     def rotation(self) -> None:
         old = self._admin.read("secrets/cluster.secret")
         [command] = self._manual["Change the cluster secret"]
-        self._kill_after(command, lambda line: "round 2" in line)
+        self._admin.kill_after(command, lambda line: "round 2" in line)
         self._admin.run("rk deploy --install")
         assert self._admin.read("secrets/cluster.secret") != old
         for host in self._site.hosts.values():
@@ -119,7 +115,7 @@ class Life(Story):
     def growth(self) -> None:
         add, remove = self._manual["Add or remove a host"]
         fourth, processes = self._site.provide(4), self._admin.processes()
-        self._admin.run("rm venv/lib/*/site-packages/raftkafka/record/*.so")  # as for another kind of host
+        self._admin.run(f"mkdir modules && mv {PACKAGE}/record/*.so modules")  # as for another kind of host
         assert "compiling " in self._admin.run(add)
         assert {each["state"] for each in self._admin.status()["compiled_code"]} == {"complete"}
         assert self._admin.processes() == {**processes, 4: self._admin.processes()[4]}
@@ -132,7 +128,7 @@ class Life(Story):
         assert shell(fourth, "ls /etc/raftkafka /opt | grep -E 'secret|node-4|logins|raftkafka$' || true") == ""
         self._assert_whole()
         self._monitoring.wait_until_scraping(3)
-        self._admin.install_wheel(self._archive)
+        self._admin.run(f"mv modules/* {PACKAGE}/record")
 
     def refusals(self) -> None:
         description, processes = self._admin.read("cluster.json"), self._admin.processes()
@@ -149,28 +145,11 @@ class Life(Story):
         before = self._admin.processes()
         said = self._admin.run("rk deploy --install --set schema.registry.listener=HTTPS://:22", code=1)
         assert "does not start" in said
+        assert "It serves again" in said
         assert sum(process != before[node] for node, process in self._admin.processes().items()) == 1
         self._application.assert_writes()
         self._admin.run("rk deploy --install --registry")
         assert sum(process != before[node] for node, process in self._admin.processes().items()) == 1
-        self._assert_whole()
-
-    def interruptions(self) -> None:
-        """Each run is killed at the first line that no earlier one has printed."""
-        seen: set[str] = set()
-
-        def is_new(line: str) -> bool:
-            is_seen = (step := "".join(filter(str.isalpha, line.partition(".com: ")[2])) + line[:20]) in seen
-            seen.add(step)
-            return not is_seen
-
-        for _ in range(RUNS_MAX):
-            said = self._kill_after("rk deploy --install --set log.retention.hours=800", is_new)
-            self._application.assert_writes()
-            if NOTHING_TO_DO in said:
-                break
-        self._assert_setting("log.retention.hours", "800")
-        self._assert_no_stray_secret()
         self._assert_whole()
 
     def replacement(self) -> None:
@@ -188,13 +167,33 @@ class Life(Story):
     def second_operator(self) -> None:
         git = "git -c user.name=a -c user.email=a@example.com -C"
         self._admin.run(f"{git} cluster init -q && {git} cluster add . && {git} cluster commit -qm Deploy")
-        self._admin.run("git clone -q cluster clone && cp -r cluster/secrets clone/")
+        self._admin.run("git clone -q cluster clone")
+        assert NOTHING_TO_DO in self._admin.run("rk deploy --install --dry-run --out clone")
+        plan = self._admin.run("rk deploy --install --dry-run --out clone --set num.partitions=2")
+        assert plan.count("  settings num.partitions; restart\n") == len(NODES)
+        assert "prometheus.password are missing" in self._admin.run("rk deploy --install --out clone", code=1)
+        self._admin.run("cp -r cluster/secrets clone/")
         # This operator works in a checkout of the same release.
         assert NOTHING_TO_DO in self._admin.run(f"{sys.prefix}/bin/rk deploy --install --out clone")
         self._admin.run(f"rk deploy --install --out clone --set-on {host_name(2)} num.io.threads=")
         assert "git pull" in self._admin.run("rk deploy --install", code=1)
         self._admin.run(f"{git} clone commit -qam Change && {git} cluster pull -q ../clone")
         self._assert_whole()
+
+    def older_secrets(self) -> None:
+        """The clone keeps the previous password of Prometheus."""
+        self._admin.run("echo another-password > cluster/secrets/prometheus.password")
+        assert "user set prometheus" in self._admin.run("rk deploy --install", code=1)
+        self._admin.run("rk user set prometheus --password-file cluster/secrets/prometheus.password")
+        assert "Prometheus scrapes 3 nodes" in self._admin.run("rk deploy --install")
+        assert "refuses the password in clone/" in self._admin.run("rk deploy --install --out clone", code=1)
+        self._assert_whole()
+
+    def forgotten_prometheus(self) -> None:
+        self._admin.run("rk deploy --install --prometheus ''")
+        self._admin.run("grep -r raftkafka /etc/prometheus/prometheus.yml", code=1)
+        self._admin.run("test ! -e /etc/prometheus/raftkafka && systemctl restart prometheus")
+        assert "Prometheus scrapes 3 nodes" in self._admin.run("rk deploy --install --prometheus localhost")
 
     def lost_directory(self) -> None:
         self._admin.run("mv cluster lost")
@@ -235,30 +234,3 @@ class Life(Story):
         self._admin.follow(self._manual["Recover from the loss of all machines"])
         self._admin.wait_until_healthy()
         assert self._admin.status()["cluster_id"] != first
-
-    def _kill_after(self, command: str, is_last: Callable[[str], bool]) -> str:
-        """Kill the command and its ssh processes. Return what it has printed."""
-        script = f"cd /root; echo $$; PYTHONUNBUFFERED=1 exec {command}"
-        lines = []
-        with self._site.admin.start("setsid", "bash", "-c", script) as process:
-            assert process.stdout is not None
-            group = int(process.stdout.readline())
-            for line in process.stdout:
-                lines.append(line)
-                if is_last(line):
-                    self._site.admin.run("bash", "-c", f"kill -KILL -- -{group}", check=False)
-                    break
-        print(f"killed after: {lines[-1]}", end="", flush=True)
-        return "".join(lines)
-
-    def _assert_setting(self, key: str, value: str) -> None:
-        for node in self._site.hosts:
-            # stderr names the profile.
-            configs = json.loads(self._admin.run(f"rk config describe --broker {node} --json 2>/dev/null"))["configs"]
-            described = [each for each in configs if each["name"] == key]
-            assert [each["value"] for each in described] == [value]
-
-    def _assert_whole(self) -> None:
-        self._admin.wait_until_healthy()
-        self._application.assert_writes()
-        self._assert_nothing_to_do()

@@ -27,12 +27,12 @@ def prepare_client(admin: Machine) -> None:
 
 
 def prepare_server(host: Machine, admin: Machine) -> None:
-    """The login script prints a line, as many do."""
+    """The login script prints a text, and leaves its line open."""
     script = f"""
         useradd --create-home --shell /bin/bash {USER}
         install -d -m 700 -o {USER} /home/{USER}/.ssh
         cat > /home/{USER}/.ssh/authorized_keys
-        echo 'echo Welcome' > /home/{USER}/.bashrc
+        echo 'printf Welcome' > /home/{USER}/.bashrc
         echo '{USER} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{USER}
         systemctl enable --quiet --now ssh
     """
@@ -42,3 +42,7 @@ def prepare_server(host: Machine, admin: Machine) -> None:
 def remove_ensurepip(host: Machine) -> None:
     """Debian keeps it in a package that servers often lack."""
     host.run(PYTHON_LINK, "-c", "import ensurepip, shutil; shutil.rmtree(ensurepip.__path__[0])")
+
+
+def remove_compiler(host: Machine) -> None:
+    host.run("bash", "-c", "type -aP cc gcc | xargs rm -f")

@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final, Self
 
-from tests.deployment.machines import logins
+from tests.deployment.machines import logins, workstation
 from tests.deployment.systemd.machine import Machine, MachineError
 from tests.support.faults.hosts import Hosts
 from tests.support.paths import ROOT
@@ -66,6 +66,7 @@ class Site:
             # Only this machine sees the checkout: it runs the browser and the clients.
             self.admin = self._boot(ADMIN, ROOT, Path(sys.prefix))
             self._publish_names()
+            workstation.prepare(self.admin)
             logins.prepare_client(self.admin)
             side_by_side(lambda host: logins.prepare_server(host, self.admin), self.hosts.values())
             self._ends = self._ends.pop_all()
@@ -109,6 +110,10 @@ class Site:
     def copy(self, path: str, host: Machine) -> None:
         """Copy a directory of the administrator's into root's home on a host, as `scp -r` does."""
         shutil.copytree(self.admin.path(path), host.path(f"/root/{Path(path).name}"))
+
+    def copy_in(self, directory: Path, host: Machine, target: str) -> None:
+        """Copy a directory of the tests' own machine to a host."""
+        shutil.copytree(directory, host.path(target), symlinks=True)
 
     def program(self, module: str, *arguments: str) -> list[str]:
         """The command that runs a module of this package on the administrator's machine."""

@@ -12,7 +12,6 @@ from __future__ import annotations
 import json
 import subprocess
 from collections.abc import Callable
-from pathlib import Path
 from typing import Final
 
 from tests.deployment.machines import logins, manual
@@ -27,9 +26,8 @@ NOTHING_TO_DO: Final = "Nothing to do"
 class Story:
     """It hurries Prometheus, and ends with a stopped node."""
 
-    def __init__(self, site: Site, archive: Path) -> None:
+    def __init__(self, site: Site) -> None:
         self._site = site
-        self._archive = archive
         self._manual = manual.sections()
         self._admin = Administrator(site)
         self._monitoring = Monitoring(site.admin)
@@ -38,9 +36,11 @@ class Story:
         return [self.install, self.use, self.reboot, self.console, self._monitoring.hurry, self.alerts]
 
     def install(self) -> None:
-        self._admin.install_wheel(self._archive)
+        self._admin.install_by_readme()
         self._monitoring.start()
         logins.remove_ensurepip(self._site.hosts[1])
+        for host in self._site.hosts.values():
+            logins.remove_compiler(host)
         self._admin.follow(self._manual["Install"])
         assert "two books" in self._admin.run("rk consume orders --from-beginning --until-end")
         for node, host in self._site.hosts.items():

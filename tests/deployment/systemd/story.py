@@ -81,6 +81,8 @@ class Story:
             "The status lists the missing voters."
         )
         self.run("systemctl start raftkafka@1")
+        status = "systemctl show raftkafka@1 -p StatusText"
+        wait_until(lambda: "waiting for" in self.quietly(status), "the node names what it waits for", poll_s=0.5)
         shown = self.run("systemctl show raftkafka@1 -p Type,ActiveState,StatusText,WatchdogUSec,NRestarts")
         assert "ActiveState=active" in shown
         assert "StatusText=waiting for a majority: connected to 0 of 2 other voters" in shown

@@ -68,14 +68,15 @@ def test_both_readmes_have_the_same_blocks():
 
 @pytest.fixture(scope="module")
 def packages(tmp_path_factory):
-    """The packages that `pip install` can find offline."""
+    """The packages that pip and uv can find offline."""
     directory = tmp_path_factory.mktemp("packages")
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "download", "--quiet", "--dest", str(directory)]
     subprocess.run(
-        [*pip, f"{ROOT}[registry]", "confluent-kafka", "setuptools>=77", "wheel"],
+        [*pip, f"{ROOT}[registry]", "confluent-kafka", "setuptools>=77", "Cython", "wheel", "uv"],
         env={**os.environ, **LOCKED},
         check=True,
     )
+    (directory / "uv.toml").write_text(f'no-index = true\nfind-links = ["{directory}"]\n')
     return directory
 
 
@@ -100,6 +101,7 @@ def test_its_blocks_run(page, tmp_path, packages):
         "COLUMNS": "160",  # `rk` truncates its tables to the terminal's width
         "PIP_NO_INDEX": "1",
         "PIP_FIND_LINKS": str(packages),
+        "UV_CONFIG_FILE": str(packages / "uv.toml"),
         "PIP_DISABLE_PIP_VERSION_CHECK": "1",
     }
     if page.name != "README.md":
