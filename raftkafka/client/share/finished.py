@@ -2,6 +2,9 @@
 
 A verdict is lost with its lock: in a failover, or while a handler keeps the GIL and no renewal can be sent. The broker
 then delivers the record again. Invariant: only a record with the same place and contents inherits a verdict.
+
+So if an overdue handler runs to its end, and its record then returns to the same run, the job is not repeated. A
+coroutine that was cancelled has not finished its job.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 Invariants: a default never replaces a config that is set. A group names a dead-letter topic only once that topic takes
 letters. Each step can be repeated, and comes before the worker's first fetch. So several workers may start at once, and
 the next worker completes the steps of one that has died.
+
+A worker that may not set the configs still starts a new group at the earliest job, unless it can read that the group
+is configured otherwise.
 """
 
 from __future__ import annotations

@@ -4,6 +4,10 @@ Invariants: at most `concurrency` handlers run beside the detached ones, and no 
 has not started gets no verdict. Only a quick worker starts a record before the broker has confirmed the start, and only
 one without a caution. A suspect starts when nothing runs but overdue handlers, and nothing else starts until its verdict
 is settled. A serial record starts only within its lease, and gets no verdict while its handler runs.
+
+A delivery counts from its announcement. So an attempt does not count if a prefetched record kills the process within
+`ANNOUNCE_AFTER_S`, or before its coroutine first waits. It does count if the process dies between the announcement and
+the call of the handler.
 """
 
 from __future__ import annotations
@@ -161,7 +165,7 @@ class Jobs[Runner]:
         lot.trim()
 
     def _adopt(self, job: Job, lot: Lot, now: float) -> None:
-        """The handler's outcome becomes that of the new delivery."""
+        """The handler's outcome becomes that of the new delivery, and its hold time starts again."""
         offset = job.record.offset
         # After an unclean election, the offset may have another record.
         record = next((each for each in lot.records[lot.taken :] if each.offset == offset), None)

@@ -3,6 +3,9 @@
 Invariant: a job is finished once, when its handler has really ended. A thread cannot be interrupted, so its job may
 outlive its task and its run. It keeps its place among the `concurrency` handlers, also in the consumer's next run,
 until it is detached.
+
+`sys.exit` in a task that a handler has started stops asyncio's loop. `asyncio.run` then cancels the run, whereas
+`rk worker` drains.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 Invariant: a loss is counted in the write that finishes its records, and is logged and exported only once that write
 is committed. A leader that is deposed before then reports nothing, because its successor still has the records.
+If a leader fails just as that write commits, the log and the metric may miss the loss. `rk` still shows it, because it
+reads the stored counts. A reset of the group clears those.
 """
 
 from __future__ import annotations

@@ -45,7 +45,10 @@ class CapturedTopic:
 
 @frozen
 class GroupOffset:
-    """The offset that a group has committed in one partition."""
+    """The offset that a classic, consumer or Streams group has committed in one partition.
+
+    The group is loaded without members.
+    """
 
     group: str
     topic: str

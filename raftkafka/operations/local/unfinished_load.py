@@ -1,4 +1,8 @@
-"""The note that `rk up --load` keeps in the cluster's directory until its capture is completely loaded."""
+"""The note that `rk up --load` keeps in the cluster's directory until its capture is completely loaded.
+
+A load that times out keeps the note, and the next `rk up` finishes it, also without `--load`. A refused load is
+abandoned, like one whose note an operator has removed: its staged files are deleted, and its topics stay.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Runs the tests of each example project with the versions in its `requirements.txt`."""
+"""Runs the tests of each example project with the versions in its `requirements.txt`.
+
+Each gets its own virtual environment. `pytest tests/manual/examples` runs them all, and `-k flask` selects one.
+"""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ lock what all the others could work on.
 The leader measures the group's time per record. With several members, each gets half of an even share of the waiting
 records. It gets no more than it can finish within its lock. With a size by time alone, an application with a fixed cost
 for each poll would end up with single records. Quick jobs come in larger portions, so that dividing them costs about 20
-fetches each second.
+fetches each second. A worker that starts alone on a backlog gets all that it asks for.
 """
 
 from __future__ import annotations
