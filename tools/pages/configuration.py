@@ -22,7 +22,7 @@ _PREAMBLE: Final = """\
 Start a node with `rk broker server.properties`. Add `--check` to validate the file, or use [`rk lint`](commands.md#rk-lint) for a whole cluster.
 [Topic configs](#topic-configs) and [group configs](#group-configs) override the node's settings.
 
-The file uses Java properties syntax, in UTF-8, ISO 8859-1 or UTF-16. If a key is repeated, the last value wins. A finer unit overrides a coarser one, so `log.retention.ms` overrides
+The file uses Java properties syntax, in UTF-8, ISO 8859-1 or UTF-16. Spaces around a value are ignored. If a key is repeated, the last value wins. A finer unit overrides a coarser one, so `log.retention.ms` overrides
 `log.retention.hours`.
 
 <!-- Generated: python -m tools.pages.configuration > docs/reference/configuration.md -->
@@ -53,7 +53,7 @@ _REFUSALS: Final = """
 Unlike Kafka, a node rejects these settings:
 
 - unknown keys, because a typo would silently leave the default in effect
-- on a listener that other hosts can reach, `PLAIN` without TLS
+- a listener that other hosts can reach, if it is unsecured or offers `PLAIN` without TLS, unless `allow.insecure.listeners=true`
 - `GSSAPI` and `broker.id=-1`, because Kerberos and generated ids are not supported
 - `controller.quorum.bootstrap.servers` with other nodes, but no `controller.quorum.voters`
 - several nodes without `cluster.secret.file`

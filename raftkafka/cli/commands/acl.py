@@ -44,7 +44,7 @@ def _resources[Command: Callable[..., Any]](command: Command) -> Command:
     for option in (
         click.option("--cluster", is_flag=True, help="The cluster itself."),
         repeatable("--transactional-id", "ID", "A transactional id."),
-        repeatable("--group", "GROUP", "A consumer group."),
+        repeatable("--group", "GROUP", "A consumer group or share group."),
         repeatable("--subject", "SUBJECT", "A subject of the schema registry; * is every subject."),
         repeatable("--topic", "TOPIC", "A topic; * is every topic and every subject."),
         click.option("--prefixed", is_flag=True, help="Treat all given names as prefixes."),

@@ -86,7 +86,8 @@ def up(
     """Run a cluster on loopback until Ctrl-C, a process per node.
 
     A node that exits is started again after 1 to 30 seconds, and all nodes stop when this command ends. With more
-    --nodes than before, the cluster grows and keeps its topics. It cannot shrink.
+    --nodes than before, the cluster grows: the new nodes become voters, and each partition gets up to three replicas.
+    It cannot shrink.
 
     Node N writes its output to node-N.log in the data directory. To change a setting, edit node-N.properties and
     restart. Your lines are kept, and a new node starts with those of node 1. The id, listeners, voters, log.dirs and

@@ -66,6 +66,7 @@ ROUTES: Final = Routes()
 
 @ROUTES.add("GET", "/topics/{topic}/schemas", "The latest schemas of the subjects TOPIC-key and TOPIC-value")
 async def get_topic_schemas(call: Call[TopicSchemasQuery, None]) -> TopicSchemas:
+    """Needs DESCRIBE on the topic. Without READ on a subject, that subject has a `problem`, whether or not it exists."""
     topic = call.path["topic"]
     await call.context.broker.topic(topic)
     topic = call.context.broker.view.schedules_of(topic).get(topic) or topic  # a schedule's records go to its target

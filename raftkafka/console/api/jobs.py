@@ -117,6 +117,7 @@ async def get_jobs(call: Call[JobsQuery, None]) -> Jobs:
 
 @ROUTES.add("GET", "/jobs/job", "One job by its id, with its error or result")
 async def get_job(call: Call[JobName, None]) -> Job:
+    """Searches all queues unless it gets a `queue`. The status is 404 if there is no such job."""
     async with call.context.workload.whole_reads:
         trail = await _trail(call.context, call.query)
         result = await visible_result(trail.queue.admin, trail.job)

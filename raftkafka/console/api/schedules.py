@@ -111,7 +111,7 @@ async def get_schedules(call: Call[NoQuery, None]) -> Schedules:
 
 @ROUTES.add("GET", "/topics/{topic}/scheduled", "List or search the records that wait in a schedule, or for its target")
 async def list_scheduled(call: Call[ScheduledQuery, None]) -> ScheduledRecords:
-    """Needs DESCRIBE on each schedule. One request searches up to 20,000 records."""
+    """Needs DESCRIBE on each schedule, and READ for keys, values and a search. One request searches up to 20,000 records."""
     return await _list(call.context, call.path["topic"], call.query)
 
 

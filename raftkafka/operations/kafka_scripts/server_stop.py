@@ -2,6 +2,7 @@
 
 A broker is a process whose interpreter, program and arguments exactly match `kafka-server-start.sh` or `rk broker`.
 Nodes of `rk up` and `rk demo` are skipped, because they exit with the command that started them.
+The exit code is 1 if no broker is found.
 """
 
 from __future__ import annotations

@@ -34,7 +34,7 @@ def _target_options[Command: Callable[..., Any]](command: Command) -> Command:
         click.option("--broker-logger", metavar="ID", type=click.IntRange(min=0), help="The log levels of a broker."),
         click.option("--all-brokers", is_flag=True, help="The default of all brokers."),
         click.option("--broker", metavar="ID", type=click.IntRange(min=0), help="A broker."),
-        click.option("--group", metavar="GROUP", help="A consumer group, which need not exist."),
+        click.option("--group", metavar="GROUP", help="A consumer group or share group, which need not exist."),
         click.option("--topic", metavar="TOPIC", help="A topic."),
     ):
         command = option(command)

@@ -1,4 +1,8 @@
-"""The output of `rk consume --decode`, documented in docs/reference/cli-json.md."""
+"""The output of `rk consume --decode`, documented in docs/reference/cli-json.md.
+
+Outside JSON, text has its control characters escaped, and what cannot be decoded is `[base64 BYTES: REASON]`. The prefix
+`[aborted]` or `[open]` tells the state of a transaction at the time of reading. An unknown schema id does not fail the command.
+"""
 
 from __future__ import annotations
 

@@ -210,8 +210,8 @@ def remove_members(
 
     MEMBER is a member id or an instance id. Its partitions go to other members at once, so stop its process first.
 
-    A member that still runs joins again. Share groups are refused: a member's records are released when its
-    connection closes.
+    A member that still runs joins again, but librdkafka fails if its group has become a classic one meanwhile.
+    Share groups are refused: a member's records are released when its connection closes.
     """
     if everyone == bool(members):
         raise click.UsageError("name the members, or use --all")

@@ -77,6 +77,9 @@ def create(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **opti
     The password, key and certificates of --from-config are sent to the controller, so connect to this cluster with
     TLS. The nodes do not notice when the files change: use `rk link alter`. Without a truststore, each node trusts
     the CAs of its system. The link refuses ssl.crl.location and a file: URL as the token endpoint.
+
+    Copied ACLs apply at once. On a terminal, the command asks first if they would take away access to this cluster or
+    its own topics. It does not examine groups and transactional ids.
     """
     settings, access = Source(**options).of_new_link()
     if settings.copies_acls and will_ask():
@@ -121,7 +124,7 @@ def alter(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **optio
     """Change the servers, credentials, patterns or throttle of a link.
 
     Only what is given changes. A pattern option replaces the whole list, and '' empties it. If the link logs
-    in, new servers need --from-config too.
+    in, new servers need --from-config too. New servers or credentials are tried first, and must lead to the same cluster.
     """
     source = Source(**options)
     if not source.is_given:
@@ -191,6 +194,7 @@ def promote(
     verifies the copy and takes the last group offsets. A promotion cannot be undone.
 
     With --force, it opens each topic whose replicas here allow it. If others remain, it names them and exits with 1.
+    Without --topic, it then also pauses the link.
 
     MISSING then counts the offsets that the source is known to have had beyond the copy. The source may have taken
     more after its last answer, so 0 does not prove that nothing is lost. After a timeout or Ctrl-C, repeat the

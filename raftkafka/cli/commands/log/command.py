@@ -165,7 +165,11 @@ def replay(directory: str) -> int:
     show_envvar=True,
     help="Client properties for that login, without --server-properties.",
 )
-@click.option("--skip-election-check", is_flag=True, help="Do not ask the other nodes, because they cannot run.")
+@click.option(
+    "--skip-election-check",
+    is_flag=True,
+    help="Do not ask the other nodes: they cannot run, and have had no unclean election.",
+)
 @timeout_option
 def repair(
     directory: str,
@@ -184,10 +188,12 @@ def repair(
     are given up. Whole batches keep their offsets, and changed segments are kept as *.before-repair. The exit code is 1
     if a log still needs a repair or a copy from another replica.
 
-    If the partition has other replicas, the command asks the other nodes whether one of them was elected meanwhile.
+    If the partition has other replicas, the command asks the other nodes whether one of them was elected meanwhile. It
+    refuses the repair if so, or if no node with a controller answers.
 
-    A repair may leave a committed transaction incomplete, and give a key of a compacted topic an earlier value. It
-    needs memory and free space for twice the segment, and can be repeated after an interruption.
+    A repair may leave a committed transaction incomplete, and give a key of a compacted topic an earlier value. If
+    the log's last records are missing, their offsets are used again. The command needs memory and free space for twice
+    the segment, and can be repeated after an interruption.
     """
     import asyncio
 

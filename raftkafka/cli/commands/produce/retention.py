@@ -1,6 +1,7 @@
 """Refuses copied records that the retention of their new topic would delete at once.
 
 A *copy* is a record that brings its own timestamp. Invariant: if the topic's configs are unknown, an old copy is refused too.
+A file is checked before its first record is sent, and a pipe as far as `lookahead` holds it. A later refusal is a bad line.
 """
 
 from __future__ import annotations

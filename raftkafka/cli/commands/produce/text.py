@@ -1,6 +1,8 @@
 """Byte-order marks, UTF-16 and carriage returns in the input of `rk produce`.
 
-Invariant: unless it is told to convert, this module passes every byte on. It never changes a binary line.
+Invariant: unless it is told to convert, this module passes every byte on. It never changes a binary line, which
+is one with NUL or similar control bytes. Converting removes byte-order marks, takes CRLF and CR as line ends, and turns
+UTF-16 and UTF-32 with a mark into UTF-8.
 """
 
 from __future__ import annotations

@@ -138,7 +138,8 @@ def check(subject: str, file: str, kind: str | None, reference: Sequence[str], j
 def delete(name: str, permanent: bool, json: bool, **where: Any) -> None:
     """Delete a subject or one version. Without --permanent, its records can still be decoded.
 
-    If a subject's own name ends like a version, as a/1 does, write a/1/all.
+    If a subject's own name ends like a version, as a/1 does, write a/1/all. With --permanent, the command asks on a terminal
+    even if stderr is redirected.
     """
     from raftkafka.schemas.errors import Code, RegistryError
 

@@ -1,5 +1,7 @@
 """Tells what the deletion of topics or records would lose, for the question and the dry run.
 
+The number of records includes transaction markers and compaction gaps.
+
 Invariant: a figure that is hidden from the user, or that a broker does not tell in time, prevents no deletion.
 """
 

@@ -1,4 +1,9 @@
-"""`kafka-configs.sh`: describe and alter configs of topics, groups and brokers, and client quotas."""
+"""`kafka-configs.sh`: describe and alter configs of topics, groups and brokers, and client quotas.
+
+As in Kafka 4.4, --delete-config succeeds for a key that a topic, group or broker has not set, also while that broker is
+down. It fails for a quota or SCRAM credential that is not set, and for an unknown logger. With --zookeeper it fails for
+every key that is not set, as in Kafka 2.4.
+"""
 
 from __future__ import annotations
 

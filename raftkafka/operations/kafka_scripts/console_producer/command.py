@@ -1,5 +1,7 @@
 """`kafka-console-producer.sh`: sends lines of stdin as records.
 
+The producer is idempotent by default.
+
 As in Kafka, a failed record is reported immediately and sending continues. The exit code is then 1, while Kafka's is 0.
 """
 

@@ -1,4 +1,8 @@
-"""`rk cluster balance`, `drain` and `remove`: give the controller a goal, print its plan and wait for it."""
+"""`rk cluster balance`, `drain` and `remove`: give the controller a goal, print its plan and wait for it.
+
+Repeating a command follows its goal again, and --throttle then changes its rate. The exit code is 1 if another client
+cancels the goal.
+"""
 
 from __future__ import annotations
 
