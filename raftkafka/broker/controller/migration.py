@@ -3,6 +3,7 @@
 A node of this release registers with `LOWEST_SERVED` as its lowest level, which tells it from earlier releases.
 The answer names a Raft index. The node checks its settings against the metadata up to that index, and confirms this with
 a heartbeat that has no epoch. Invariant: only confirmed nodes count, and only while they keep confirming.
+The cluster migrates without nodes that `rk cluster remove` names, even if too few brokers remain to finish the removal.
 """
 
 from __future__ import annotations

@@ -1,5 +1,8 @@
 """This node's part while its cluster's feature level is too low to serve (`controller/migration.py` has the exchange).
 
+Meanwhile it votes in Raft, but opens no log, changes nothing and does not become ready. Beside running nodes of an
+earlier release, that lasts until they are stopped, or until this node runs the earlier release again.
+
 Invariant: the node counts for the migration only after its settings have passed `check` on the old metadata.
 """
 
