@@ -1,4 +1,4 @@
-# docs/operations/kubernetes.md explains these values.
+# docs/operations/kubernetes.md shows the common tasks with these values.
 
 # The number of nodes. Changing it grows or shrinks the cluster.
 replicas: 3

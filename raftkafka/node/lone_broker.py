@@ -2,6 +2,10 @@
 
 A *lone* broker has `zookeeper.connect` and no voters. That is right for a single broker, so a start is refused only on
 signs of other brokers. Invariant: a node that already has a cluster is never refused, because its data must open.
+
+The signs are another broker in this network namespace that names the same ZooKeeper, and an id above 1 together with
+several ZooKeeper servers, or with a replication factor or `min.insync.replicas` above 1. A container also asks
+ZooKeeper (`operations.container.zookeeper_claim`).
 """
 
 from __future__ import annotations

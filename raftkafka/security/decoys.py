@@ -3,6 +3,9 @@
 Tools differ in the length and alphabet of their salts, and operators choose mechanisms and iteration counts. An unknown
 name therefore gets the *profile* of some real users, and common profiles are drawn more often. Invariant: a decoy
 depends only on the name, the cluster's secret and its users, so all nodes give the same one, also after a restart.
+
+A decoy's salt changes with the secret, when a new profile appears, and when the number of a profile's users passes a
+power of two. A client that watches a name across such a change learns that the name is unknown.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 Invariant: new stores are refused only for a test that the stores in use pass. A cluster that works in a way these tests
 do not foresee, such as nodes that trust each other but not themselves, can therefore still renew.
+
+Nodes keep what the others trust only in memory, so one that starts later knows nothing of a stopped node.
 """
 
 from __future__ import annotations

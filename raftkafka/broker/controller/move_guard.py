@@ -2,6 +2,9 @@
 
 It runs beside the `Mover`, whose steps can wait for a plan or a voter. An operator's own reassignments are not
 withdrawn; their target stops copying before it is full (`logs/disk_space`).
+
+The exception is a new controller that takes over while a goal moves replicas: it cannot tell the operator's moves from
+those of its predecessor.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 The controller keeps one token bucket for the clients that share a quota, so the quota holds for the whole cluster.
 A topic of any size passes while the bucket has no debt. The buckets are in memory, and a new controller starts with full ones.
+
+A client whose API version is too old for THROTTLING_QUOTA_EXCEEDED gets its change, and its connection is not read
+until the debt is paid. A topic that is created automatically stays unknown until its client asks again without a debt.
 """
 
 from __future__ import annotations

@@ -3,6 +3,11 @@
 Handlers need no tracing code, because their phases are visible from outside: a produce has appended when its
 handler returns, and waits for replicas until its response is ready. Records stay opaque: trace headers in them are for
 consumers, and each request starts its own trace.
+
+A request's span has the attributes `rpc.method`, `client.address`, `messaging.system`, `messaging.client.id` and
+`raftkafka.listener`. Where they apply, it also has `messaging.destination.name`, `messaging.destination.partition.id`,
+`raftkafka.partitions`, `raftkafka.acks`, `raftkafka.peer.node_id` and `raftkafka.error_code`. `commit metadata` has
+`raftkafka.raft.term` and `raftkafka.raft.applied_index`.
 """
 
 from __future__ import annotations

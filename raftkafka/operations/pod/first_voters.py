@@ -3,6 +3,8 @@
 Empty nodes that list themselves as a majority form a new cluster. That is right at the installation, and wrong
 when one pod grows to three. A pod therefore takes the voters of the pods that already run. Invariants: in a release with
 several replicas, no pod lists only itself; and a cluster forms without pod 0 only if pod 0 cannot have one of its own.
+
+So that happens only at the installation: the StatefulSet must be unchanged, and the claim of pod 0 not older than it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""What precedes the stop of a pod: its turn in a rollout, or the removal of its node after a scale-down."""
+"""What precedes the stop of a pod: its turn in a rollout, or the removal of its node after a scale-down.
+
+After `kubectl scale`, a pod whose node cannot be removed stops at once, with the event `FailedPreStopHook`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Java's regular expressions and replacements, as far as they can be reproduced exactly. Pure."""
+"""Java's regular expressions and replacements, as far as they can be reproduced exactly. Pure.
+
+These cannot: the escapes for the end of the last match, a line break and a grapheme, the flag `c`, a lookbehind without
+a maximum length, a repetition of something that can be empty, and references to some groups inside lookarounds, atomic
+groups and repetitions.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,10 @@
 
 Runs on every node. The request is the first step of a cut with an id that no cut has.
 Invariant: the stop goes on after WAIT_S, whatever the store and the other nodes do.
+
+If applications still write, the backup has what was acknowledged before the first signal, for nodes that stop together.
+For nodes that stop in turn, it has what came before the signal of the last one that had a majority, such as the second
+of three. That restore point is partial if a stopped node had a partition's only replica. `unsaved` names the rest.
 """
 
 from __future__ import annotations

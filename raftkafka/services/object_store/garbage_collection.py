@@ -10,6 +10,8 @@ them, so that readers with older metadata can finish:
 Invariants: an object is deleted only if it was garbage at the scan and is garbage still (O9), and only directly after the
 cluster has proved that it owns the objects (O10). `garbage_finder.py` decides what is garbage. An object that the
 store refuses to delete holds up no other. Its garbage list stays, so every run tries it again and reports it.
+
+The objects of a failed upload stay until that partition's next upload has been committed.
 """
 
 from __future__ import annotations

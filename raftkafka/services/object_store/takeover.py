@@ -11,6 +11,10 @@ A partition's *head* is its record in the metadata that names its manifest. Each
 Invariants: a takeover never shortens a head. A store that lacks objects of a head may be an incomplete copy. The takeover is
 then refused, unless the leader's disk has these records, or the operator accepts exactly these gaps. The claim changes
 last, so no garbage is collected before, and a new controller repeats the rest.
+
+With `adopt`, the records in the store can replace those that this cluster has written since its start, and what the
+other cluster has deleted is deleted here too. The token `none` stands for a missing object `owner`, and a waiver takes
+the place of the token.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 Invariants: an order takes nothing from a cluster that still replaces its token. A cluster-wide order stays until the
 backup has looked for its objects and written a restore point, because the order tells a new controller to look (O12).
+
+An order in a file needs no restart for its removal, because it fits only one token.
 """
 
 from __future__ import annotations

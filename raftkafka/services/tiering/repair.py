@@ -2,6 +2,10 @@
 
 Runs on the leader. A repair is an upload whose manifest has new remote segments in the place of the lost ones. The head
 keeps its offsets. It gives up no record: what the disk lacks too stays listed, so the operator can still put it back.
+
+A lost manifest is written again only if the disk has all the records that it has listed. Until then, the partition's
+uploads wait. If the object `owner` is lost too, a repair waits for a takeover. Records that only a follower has are
+repaired once that follower leads.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
 """Finds out whether new quotas would keep the operator from starting the next run. Pure.
 
 Two quotas can: a connection rate of 0, and a share of the brokers' time so small that every request is throttled for long.
+
+The connection rate is judged for the address that `rk` connects from, which NAT may change.
 """
 
 from __future__ import annotations

@@ -8,6 +8,9 @@ Every few rounds, a merge begins beside the rounds, and replaces small extents b
 
 Runs for one term of a controller. Invariant (O13): a round without a complete restore point is a problem in the node's
 table.
+
+A partition fails if it has no leader, its node is too slow, or its new leader has fewer in-sync replicas than
+`min.insync.replicas`, and so cannot commit the records that it has taken over.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 Runs on the controller. A topic is *empty* if it has never had a record: all its logs end at offset 0. Invariant:
 silence never passes for an empty log. `metadata/decide/replaced_topics.py` has the steps of a replacement.
+
+Nor does a topic count as empty if it belongs to a link, or with `delete.topic.enable=false`.
 """
 
 from __future__ import annotations

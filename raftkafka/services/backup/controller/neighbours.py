@@ -2,6 +2,9 @@
 
 Runs on the controller. Invariant: a cluster counts as running only if a new restore point of it appears during the
 request. A recent one proves nothing: the cluster may have been lost just after it, or its clock may have been ahead.
+
+A cluster whose `backup.interval.ms` is above `WATCH_MAX_S` may therefore not count. The operator then gives
+`--cluster`, which also avoids the wait.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 Runs on the controller. It changes nothing. A source does not know of another cluster's restore, and may delete its
 restore point after `object.store.delete.delay.ms`. So the plan says if the restore may take longer than that.
+
+The plan cannot know the source's delay, and assumes this cluster's own. The estimate obeys
+`remote.log.manager.fetch.max.bytes.per.second`. Several nodes may be faster than it, and slow disks slower.
 """
 
 from __future__ import annotations

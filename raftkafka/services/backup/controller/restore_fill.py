@@ -2,6 +2,8 @@
 
 The restore point has a *trail* for each partition, which says where its batches are in the store. In each step, the
 controller sends each leader the next *pieces*, or byte ranges, to download and append. The leader reports where its logs end.
+
+Very small tiered segments in a distant store slow a restore, because their indexes are read one by one.
 """
 
 from __future__ import annotations

@@ -3,6 +3,10 @@
 Runs on the controller. Invariants: a gap is left only with the operator's consent, and only if the controller has seen
 the damage itself. A leader skips it only once the metadata names it, so that a failover cannot hide it. The name is kept
 as the `reason` of the topic's mirror state. A later controller reads that text, so its form must never change.
+
+A transaction that is open where a gap begins is aborted there, so only `read_uncommitted` shows its earlier records.
+Its records after the gap end with its own marker, and may be committed without the earlier ones. A lost index, page or
+manifest of a tiered partition makes a gap of all the records that it has listed.
 """
 
 from __future__ import annotations

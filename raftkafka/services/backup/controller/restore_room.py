@@ -4,6 +4,8 @@ A follower appends whatever its leader has. So before each step, the controller 
 hands out only pieces that fit on the disks of all replicas. A leader also checks its own disk at each append.
 
 Runs on the controller. Invariant: a step leaves each disk its margin, also once lagging followers have caught up.
+
+A broker that is down blocks nothing, and needs room for its replicas when it returns.
 """
 
 from __future__ import annotations

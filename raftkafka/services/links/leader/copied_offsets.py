@@ -2,6 +2,8 @@
 
 Invariant: a link never undoes what a group has done here. A group with members keeps its offsets, and one that
 has read here only moves forward.
+
+The metadata of an offset is stored even if it exceeds `offset.metadata.max.bytes` here.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Reads the last batch of many logs."""
+"""Reads the last batch of many logs.
+
+The last batch of a tiered mirror may be only in the object store. The link then needs the store after a change of the
+leader, and so does a promotion, unless it is forced.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """Decides whether a mirror is tiered, and with which configs.
 
 Invariant: a link never switches tiering off. The store here may have the only copy of records that the source still has.
+
+If the source switches it off, the mirror follows the source's earliest offset. If the source then turns on compaction,
+the mirror keeps all records, because a tiered topic cannot be compacted.
 """
 
 from __future__ import annotations
