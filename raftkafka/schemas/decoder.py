@@ -1,4 +1,7 @@
-"""The one decoder of keys, values and headers, for display, search, filters and export."""
+"""The one decoder of keys, values and headers, for display, search, filters and export.
+
+JSON after a schema id is readable without any registry.
+"""
 
 from __future__ import annotations
 

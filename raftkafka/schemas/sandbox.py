@@ -2,6 +2,7 @@
 
 Each child has a thread that starts it, talks to it and reaps it. So no event loop waits for a child, and a cancelled
 caller cannot interrupt an exchange. A slow task that keeps others waiting is ended, and starts again in a second child.
+A schema is untrusted input, so no child reads a file or a URL that one names.
 """
 
 from __future__ import annotations

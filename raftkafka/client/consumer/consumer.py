@@ -376,7 +376,9 @@ class Consumer(Reading):
         plus one, or `seek` there.
 
         The commit is final, even if its outcome is unknown: only a seek, or offsets that you pass, go behind it.
-        A commit that waits during a rebalance leaves out the partitions that were revoked.
+        A refused commit is not final. A commit that waits during a rebalance leaves out the partitions that were revoked.
+        Records that a commit has to leave out are committed once they are done: at the end of the handler or block, at
+        the next read, or when the consumer stops.
 
         Raises:
             RecordsLostError: records that the reader has sent have failed, and no future has passed that on.

@@ -32,9 +32,12 @@ class Transactional(ABC):
         at a time, which may outlast the handlers, blocks or loops that send in it.
 
         After an abort, a consumer resumes at the first record that has sent in the transaction. With
-        `enable_auto_commit=False`, it resumes after the last commit, because the program may have collected records.
-        They are not read again if the program repeats the transaction, with records and their offsets, before its next
-        read. Until that read, no other commit passes them. To skip them, `seek` behind them after the abort.
+        `enable_auto_commit=False`, it resumes after the last commit or committed transaction, because the program may
+        have collected records.
+
+        The records are not read again if the program repeats the transaction, with records and their offsets, before its
+        next read. Until that read, no other commit passes them, not even with offsets that you pass. To skip them,
+        `seek` behind them after the abort.
 
         Raises, on entering or leaving the block:
             TransactionAbortedError: nothing is committed; run the block again.
@@ -122,7 +125,8 @@ class Transaction:
         In a handler of `run` or a `batch` block, they include its own records. After an abort there, they do so only
         if this transaction has sent records again. In a handler, they omit the partitions of the other running handlers.
         During an exception, they omit the current records, which are committed outside the transaction once they are done.
-        The call waits for the consumer's outputs through other producers too.
+        The call waits for the consumer's outputs through other producers too. It ignores other transactions that have
+        no send from the consumer's context.
         """
         await _send_offsets(self._producer._needed(), None, consumer)
 

@@ -29,7 +29,10 @@ class AcknowledgementFailure(NamedTuple):
 
 
 class AcknowledgementFailedError(ApiError):
-    """Raised by `ShareConsumer.commit`. `code` is that of the first of the `failures`."""
+    """Raised by `ShareConsumer.commit`. `code` is that of the first of the `failures`.
+
+    The consumer can continue, but the records of those acknowledgements may be delivered again.
+    """
 
     def __init__(self, failures: Sequence[AcknowledgementFailure]) -> None:
         more = f", and {len(failures) - 1} more failures" if len(failures) > 1 else ""

@@ -1,4 +1,7 @@
-"""Validates a record's JSON against its JSON Schema, in decimal arithmetic."""
+"""Validates a record's JSON against its JSON Schema, in decimal arithmetic.
+
+So 19.99 is a multiple of 0.01. The keyword `format` is not checked.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""The table of routes. Paths are split before they are decoded, because a subject may contain a slash."""
+"""The table of routes. Paths are split before they are decoded, because a subject may contain a slash.
+
+Every route that answers GET also answers HEAD. A subject such as `:.NAME:orders`, or a URL that begins with
+`/contexts/.NAME`, selects a context. `format=serialized` returns a Protobuf schema as a descriptor, and `format=resolved`
+an Avro schema with its references inlined. `verbose=true` makes a compatibility check explain each incompatibility.
+"""
 
 from __future__ import annotations
 

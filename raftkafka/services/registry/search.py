@@ -3,6 +3,9 @@
 Java parses a schema and prints it again before it looks it up, so equal schemas can have different texts. Among several
 equal versions, one with the text that was sent is preferred, then one with its canonical text, and then the newest.
 A Protobuf text that only release 0.4.0 has stored is also found in each form in which that release found it.
+
+A lookup searches all versions. With many thousands of them, a node's first search may fail with error 50002, and the next
+one continues it.
 """
 
 from __future__ import annotations

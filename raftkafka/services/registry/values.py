@@ -93,7 +93,10 @@ class Schema:
 
     @property
     def guid(self) -> str:
-        """An MD5 hash of the content. It follows Confluent's layout, except for rule sets. May pause."""
+        """An MD5 hash of the content. It follows Confluent's layout, except for rule sets. May pause.
+
+        A captured record without a guid gets this one too.
+        """
         content = bytearray(self.text.encode())
         for each in sliced_sparsely(self.references):
             content += (each.name + each.subject).encode() + each.version.to_bytes(4, signed=True)

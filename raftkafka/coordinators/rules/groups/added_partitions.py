@@ -7,7 +7,8 @@ the log. Any coordinator therefore finds the starts that are missing, and none b
 Commit times decide only for offsets without that number: a running group commits after the growth, and clocks differ.
 
 A start is offset 0 with a flag. OffsetFetch asks the leader for the earliest offset instead, because a consumer that is
-out of range may jump to the end. Any commit replaces a start, also a negative one.
+out of range may jump to the end. Any commit replaces a start, also a negative one. Until then, it counts for the
+lag, expires and can be deleted like any other offset.
 """
 
 from __future__ import annotations

@@ -6,6 +6,9 @@ changed meanwhile. Invariant (G8): whatever a member may still be reading stays 
 The record that makes the new kind valid follows all records that it needs, and precedes the tombstones of the old kind.
 A coordinator that finds only the first records therefore loads one kind whole.
 
+Groups with the clients' built-in assignors can be upgraded: `range`, `roundrobin`, `sticky` and `cooperative-sticky`. This
+also holds under a librdkafka leader, which Kafka refuses.
+
 A downgrade to the classic protocol always rebalances. Only a classic leader watches the topics of all members. The
 stored record has no leader, which tells the next coordinator that the rebalance is still due.
 """
