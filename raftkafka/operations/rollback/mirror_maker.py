@@ -2,6 +2,9 @@
 
 The file also holds what the rollback must remember, under keys that MirrorMaker ignores. It has the passwords of both
 clusters, so only its owner may read it.
+
+MirrorMaker moves a group's offsets only while the group has no members in Kafka, and only once the group has reached
+the new records.
 """
 
 from __future__ import annotations

@@ -31,7 +31,17 @@ WORKS: Final = {
     TaskKind.TIER_SWEEP: "sweep",
     TaskKind.BACKUP_ROUNDS: "backup",
 }
-"""The value of `work` for each kind of task, in DescribeTiers and in the labels of the metrics."""
+"""The value of `work` for each kind of task, in DescribeTiers and in the labels of the metrics.
+
+- `probe`: the node has not been able to write a test object since its start. As the controller, it deletes no object
+  until it can.
+- `claim`: the controller cannot confirm that this cluster owns its objects. Uploads wait, and no object is deleted.
+- `upload`, `retention`: a leader cannot upload segments, or cannot find out which have expired. Or a replica keeps
+  segments that it cannot find in the store.
+- `read`: the node cannot read an object. The problem ends a minute after the last failed read.
+- `sweep`: the controller cannot delete some unused objects, which only cost space.
+- `backup`: this also fails for causes outside the object store, so it has an alert of its own.
+"""
 
 
 class Report:

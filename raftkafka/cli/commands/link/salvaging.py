@@ -1,4 +1,9 @@
-"""One run of `rk link salvage`. A partition that cannot be read does not keep the others from being saved."""
+"""One run of `rk link salvage`. A partition that cannot be read does not keep the others from being saved.
+
+It prints the records that were never copied, also of whole topics and partitions, and those of transactions that the
+failover aborted but the former source committed. Topics that the link had excluded count too, unless `--topic` names
+others.
+"""
 
 from __future__ import annotations
 
