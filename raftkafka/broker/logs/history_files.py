@@ -5,6 +5,9 @@ directory's file is written only when the history accounts for all of its logs.
 
 The file holds a magic string, a CRC-32C of the rest, the cluster id with a newline, and the lineage. Earlier releases
 ignore it. `rk rebuild` changes the cluster id of a directory, and thereby voids the file.
+
+If the file is missing, damaged or outdated, the node derives the lineage from the part of its Raft files that is
+provably committed.
 """
 
 from __future__ import annotations

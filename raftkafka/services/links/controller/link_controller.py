@@ -1,6 +1,8 @@
 """The controller's work for one link: duties that follow the source's topics, groups, configs, ACLs and quotas.
 
 Each round derives its changes from the source and the image, so a new controller simply begins again.
+
+The controller asks the leaders for their progress. They do not report on their own.
 """
 
 from __future__ import annotations
