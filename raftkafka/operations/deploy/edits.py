@@ -145,6 +145,11 @@ class Edits:
         return [file.name for file in self._due]
 
 
+def has_written(directory: Path, name: str) -> bool:
+    """Whether the last run with this copy of `secrets/` has given the bundles a file of this name."""
+    return any(each.endswith(f"/{name}") for each in _recorded(directory))
+
+
 def _recorded(directory: Path) -> dict[str, Any]:
     try:
         return dict(json.loads(read_bounded(directory / _RECORD, SETTINGS)))

@@ -21,6 +21,7 @@ from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.text_files import text_of
 from raftkafka.operations.authority_files import CERTIFICATE, ensure_authority
 from raftkafka.operations.deploy.contents import Sources
+from raftkafka.operations.deploy.edits import has_written
 from raftkafka.operations.deploy.logins import ADMIN, PROMETHEUS
 from raftkafka.operations.deploy.node_settings import ETC, STORE_SECRET
 from raftkafka.operations.private_files import replace_file
@@ -79,9 +80,12 @@ def store_secret_file(directory: Path) -> Path:
 
 def has_store_secret(directory: Path) -> bool:
     """Whether the cluster has a key for its object store. A copy from git shows that only in the nodes' settings."""
+    if store_secret_file(directory).exists():
+        return True
+    if has_written(directory, STORE_SECRET):  # the operator has deleted it, to use the platform's credentials
+        return False
     named = f"={ETC}/{STORE_SECRET}".encode()
-    settings = directory.glob("*/server-*.properties")
-    return store_secret_file(directory).exists() or any(named in read_bounded(each, SETTINGS) for each in settings)
+    return any(named in read_bounded(each, SETTINGS) for each in directory.glob("*/server-*.properties"))
 
 
 def read(

@@ -193,7 +193,8 @@ def test_a_dry_run_shows_every_step_and_takes_none(python: str) -> None:
     steps = [line for line in done.stdout.splitlines() if line.startswith("+ ")]
     for expected in (
         r"\+ \S+ -m venv /opt/raftkafka/versions/[0-9.]+-[0-9a-f]{8}",
-        rf"\+ \S+/python -m pip .* install {re.escape(str(DEPLOY.parent))}\\\[registry\\\] --constraint .*lock",
+        rf"\+ \S+/python -P -m pip .* install {re.escape(str(DEPLOY.parent))}\\\[registry\\\] --constraint .*lock",
+        r"\+ .* -m bundle seal-build [0-9.]+-[0-9a-f]{8}",
         r"\+ mv -T /opt/raftkafka/bin.new /opt/raftkafka/bin",
         r"\+ install .*raftkafka@.service .*/raftkafka@.service",
         r"\+ systemd-sysusers raftkafka.conf",
@@ -314,6 +315,7 @@ def content(directory: Path, dist: Any) -> Path:
     (directory / "wheels").mkdir(parents=True)
     for name in dist.FROM_DEPLOY:
         shutil.copy(DEPLOY / name, directory / name)
+    shutil.copytree(DEPLOY / "bundle", directory / "bundle", ignore=shutil.ignore_patterns("__pycache__"))
     (directory / "wheels" / "raftkafka-1.2.3-py3-none-any.whl").write_bytes(b"a wheel")
     return directory
 
@@ -345,7 +347,7 @@ def test_an_archive_installs_what_is_in_it_and_nothing_that_is_damaged(tmp_path:
     options = ("install.sh", "--dry-run", "--python", python)
     done = script(*options, directory=unpacked)
     assert (done.returncode, done.stderr) == (0, "")
-    assert re.search(r"--no-index --find-links \S+/wheels raftkafka\\\[registry\\\]==1\.2\.3\n", done.stdout)
+    assert re.search(r"--no-index --no-deps .*/wheels/raftkafka-1\.2\.3-py3-none-any\.whl\n", done.stdout)
     description = unpacked / "ARCHIVE"
     sums = unpacked / "SHA256SUMS"
     (unpacked / "wheels" / "raftkafka-1.2.3-py3-none-any.whl").write_bytes(b"a whee1")

@@ -11,7 +11,7 @@ from raftkafka.operations.deploy.remote.hosts import Facts, Host
 from raftkafka.operations.deploy.remote.plan import Work
 from raftkafka.operations.deploy.remote.session import Finished, HostError
 
-SERVING = {"is_running": True, "is_serving": True, "is_ready": True, "is_outdated": False}
+SERVING = {"is_running": True, "is_serving": True, "is_ready": True, "is_outdated": False, "has_fallback": False}
 DOWN = {**dict.fromkeys(SERVING, False), "running_build": ""}
 EMPTY = {**DOWN, "record": {}, "files": {}, "has_data": False}
 _USUAL = Facts(
@@ -23,6 +23,7 @@ _USUAL = Facts(
     lacks_share=False,
     further_nodes=(),
     user_id=592,
+    earlier_store_secrets=(),
     build="1",
     builds=("1",),
     running_build="1",
@@ -46,7 +47,7 @@ class Site:
             raise HostError(event)
 
     def works(self, *, restarts=True, files=("server.properties",)):
-        unused = {"options": (), "build": "1", "keys": ()}
+        unused = {"options": (), "bundle": {}, "build": "1", "keys": ()}
         pairs = zip(self.hosts, self.cluster.nodes, strict=True)
         return [Work(host=host, node=node, files=files, restarts=restarts, **unused) for host, node in pairs]
 
@@ -54,7 +55,7 @@ class Site:
 class FakeHost(Host):
     def __init__(self, site, node_id):
         self.site, self.node_id, self.name, self.facts = site, node_id, f"host-{node_id}", _USUAL
-        self.session, self._given = self, {}
+        self.session, self._given, self.program = self, {}, "rk"
 
     def change(self, **facts):
         self.facts = replace(self.facts, **facts)
@@ -80,7 +81,7 @@ class FakeHost(Host):
         elif name == "end-rotation":
             self.change(files={"cluster.secret": self.facts.files["cluster.secret"]})
 
-    def rk(self, _, command, *words, is_shown=False):
+    def rk(self, _, command, *words, show=None):
         site = self.site
         if command == "status":
             ids = {"brokers": site.brokers, "voters": site.voters}

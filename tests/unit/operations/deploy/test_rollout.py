@@ -12,7 +12,7 @@ from raftkafka.operations.deploy.cluster import Node
 from raftkafka.operations.deploy.membership import with_hosts, with_voters
 from raftkafka.operations.deploy.remote import plan, rotation
 from raftkafka.operations.deploy.remote.live_cluster import LiveCluster
-from raftkafka.operations.deploy.remote.rollout import Rollout
+from raftkafka.operations.deploy.remote.rollout import Rollout, resumable
 from raftkafka.operations.deploy.remote.session import Finished, HostError
 from tests.unit.operations.deploy.fake_hosts import DOWN, EMPTY, FakeHost, Site
 
@@ -24,7 +24,7 @@ def roll(site, works, leaving=()):
 
 
 def turn(node):
-    return [f"install {node}", f"may-stop {node}", f"restart {node}", f"wait {node}"]
+    return [f"remember {node}", f"install {node}", f"may-stop {node}", f"restart {node}", f"wait {node}"]
 
 
 def test_nodes_restart_one_at_a_time_with_permission_and_the_controller_last():
@@ -50,7 +50,27 @@ def test_a_node_that_is_down_comes_first_and_needs_no_permission():
 def test_a_node_that_catches_up_is_awaited_before_another_one_stops():
     site = Site()
     site.hosts[2].change(is_ready=False)
-    assert roll(site, site.works())[:2] == ["wait 3", "install 2"]
+    assert roll(site, site.works())[:2] == ["wait 3", "remember 2"]
+
+
+def test_a_node_that_an_interrupted_run_has_restarted_is_seen_to_be_back():
+    site = Site()
+    site.hosts[1].change(has_fallback=True)
+    assert roll(site, site.works(restarts=False, files=())) == ["wait 2"]
+
+
+def test_a_plain_restart_installs_nothing():
+    site = Site()
+    site.hosts[2].change(**DOWN)
+    LiveCluster(site.hosts, 1).restart_all()
+    assert site.events == ["restart 3", "wait 3", *[each for each in (*turn(2), *turn(1)) if "install" not in each]]
+
+
+def test_a_failure_is_not_to_be_repeated_as_it_is(capsys):
+    for error, advice in ((HostError(), "once that is mended"), (KeyboardInterrupt(), "to continue it")):
+        with pytest.raises(type(error)), resumable():
+            raise error
+        assert advice in capsys.readouterr().err
 
 
 def test_new_certificates_restart_nothing():

@@ -178,7 +178,7 @@ def test_a_new_host_is_an_observer_with_an_unused_id(out):
 def test_a_host_leaves_only_if_asked(out, refused):
     assert "c.example is node 3" in refused(out, *HOSTS[:2], "x.example")
     assert "is a voter" in refused(out, *HOSTS[:2], "x.example", "--remove", "c.example")
-    assert "a.example is node 1" in refused(out, "x.example")
+    assert "use --add x.example" in refused(out, "x.example")
     assert "--replace c.example" in refused(out, "--remove", "c.example")
     assert "exactly one new host" in refused(out, *HOSTS[:2], "x.example", "y.example", "--replace", "c.example")
     for _ in range(2):
@@ -349,7 +349,7 @@ def test_a_clone_has_no_secret_and_works_with_the_kept_ones(out, tmp_path, refus
     public = {name for name in files(clone) if not name.startswith(".git/")}
     assert "cluster.json" in public
     assert {name for name in public if (out / name).stat().st_mode & 0o777 == 0o600} == set()
-    assert "cluster.secret is missing" in refused(clone)
+    assert "are missing: restore secrets/" in refused(clone)
     shutil.copytree(saved, clone / "secrets")
     shutil.copy(out / "certs/ca-key.pem", clone / "certs")
     assert deploy(clone, "--registry") == 0

@@ -54,3 +54,8 @@ def test_another_directory_does_not_take_the_name(tmp_path):
 def test_a_home_that_cannot_be_written_fails_no_run(tmp_path):
     (tmp_path / "config").write_text("not a directory")
     assert "For rk: export RK_COMMAND_CONFIG=" in deploy(*HOSTS).out
+
+
+def test_variables_that_exclude_a_profile_are_to_be_unset(monkeypatch):
+    monkeypatch.setenv("RK_COMMAND_CONFIG", "cluster/admin.properties")
+    assert "For rk: unset RK_COMMAND_CONFIG; export RK_PROFILE=a.example\n" in deploy(*HOSTS).out
