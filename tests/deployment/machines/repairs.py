@@ -52,7 +52,7 @@ class Repairs(Story):
         """A host's Python is removed, and another build of Python takes its place."""
         host, prefix = self._site.hosts[2], interpreters.install("3.15").parents[1]
         self._site.copy_in(prefix, host, "/opt/other-python")
-        shell(host, f'rm "$(realpath {PYTHON_LINK})"; ln -sf /opt/other-python/bin/python3.15 {PYTHON_LINK}')
+        shell(host, f'rm "$(realpath {PYTHON_LINK})" {PYTHON_LINK}; ln -s /opt/other-python/bin/python3.15 /usr/bin/')
         assert "install the program again" in self._admin.run(DEPLOY)
         assert "/opt/other-python/" in shell(host, f"readlink /proc/{self._admin.processes()[2]}/exe")
         assert {each["state"] for each in self._admin.status()["compiled_code"]} == {"complete"}
