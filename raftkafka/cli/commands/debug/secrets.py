@@ -80,16 +80,22 @@ class Secrets:
                     self.learn(each)
 
     def removed_from(self, text: str) -> str:
-        text = _PRIVATE_KEY.sub(HIDDEN, text)
-        # Longer ones come first: the rest of a secret would stay if a part of it were replaced before.
-        for form in sorted(self._forms, key=len, reverse=True):
-            if len(form) >= _SHORT:
-                text = text.replace(form, HIDDEN)
-            else:
-                text = re.sub(rf"(?<![^\W_]){re.escape(form)}(?![^\W_])", HIDDEN, text)
+        parts, kept_from = list[str](), 0
+        for start, end in sorted(self._spans_in(text)):
+            if start > kept_from or not parts:
+                parts += text[kept_from:start], HIDDEN
+            kept_from = max(kept_from, end)
+        return "".join([*parts, text[kept_from:]])
+
+    def _spans_in(self, text: str) -> Iterator[tuple[int, int]]:
+        """Every rule sees the original text. Otherwise the password "secret" would hide `secret=` from its rule."""
+        yield from (each.span() for each in _PRIVATE_KEY.finditer(text))
+        for form in self._forms:
+            if form in text:
+                pattern = re.escape(form) if len(form) >= _SHORT else rf"(?<![^\W_]){re.escape(form)}(?![^\W_])"
+                yield from (each.span() for each in re.finditer(pattern, text))
         for shape in _SHAPES:
-            text = shape.sub(rf"\1{HIDDEN}", text)
-        return text
+            yield from ((each.end(1), each.end()) for each in shape.finditer(text))
 
 
 def _forms_of(secret: str) -> Iterator[str]:

@@ -43,6 +43,21 @@ def test_a_short_secret_is_removed_only_as_a_word():
 
 
 @pytest.mark.parametrize(
+    ("known", "text", "expected"),
+    [
+        (["password"], "sasl.password=hunter2 b", "sasl.[hidden]=[hidden] b"),
+        (["a hunter2"], "token=a hunter2 b", "token=[hidden] b"),
+        (["12345678", "5678hunter2"], "12345678hunter2 b", "[hidden] b"),
+    ],
+)
+def test_one_secret_does_not_shield_another(known, text, expected):
+    secrets = Secrets()
+    for each in known:
+        secrets.learn(each)
+    assert secrets.removed_from(text) == expected
+
+
+@pytest.mark.parametrize(
     "text",
     [
         "-----BEGIN EC PRIVATE KEY-----\nJan 1 host: hunter2\nJan 1 host: -----END EC PRIVATE KEY-----",
