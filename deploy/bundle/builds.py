@@ -9,8 +9,10 @@ from __future__ import annotations
 import hashlib
 import os
 import re
+import secrets
 import subprocess
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from .contents import BundleError
@@ -19,6 +21,8 @@ from .machine import Machine, replace_file
 COMPLETE: Final = ".complete"
 """It has the digest and the name of each file of its build."""
 TRIAL_MAX_S: Final = 300
+RUN: Final = Machine().run
+_TRIAL: Final = Path(__file__).with_name("trial.py")
 _NOT_OF_THE_SANDBOX: Final = re.compile(r"Type|Exec|Timeout|Watchdog|Restart|Kill|User|Group|State|Working|Syslog")
 
 
@@ -78,35 +82,66 @@ def check(place: Path) -> None:
                 raise BundleError(f"{place / name} has changed")
         except OSError as error:
             raise BundleError(f"{place / name}: {error.strerror}") from error
-    _run(place, [str(place / "bin/rk"), "--version"], "")
+    _run(place, [place / "bin/rk", "--version"])
 
 
 def prove(place: Path) -> None:
-    """Start a node of its own from a build, as restricted as the service. Raises BundleError with its output."""
-    _run(place, [*_sandbox(), str(place / "bin/python"), "-I", "-"], Path(__file__).with_name("trial.py").read_text())
+    """Start a node of its own from a build, as restricted as the service. Raises BundleError with its output.
+
+    It writes a unit file, because `systemd-run --wait` needs D-Bus and refuses the limits that its systemd does not know.
+    """
+    if not _has_systemd():  # an image is being built
+        _run(place, [place / "bin/python", "-I", "-"], given=_TRIAL.read_bytes())
+        return
+    unit = RUN / f"systemd/system/raftkafka-trial-{secrets.token_hex(4)}.service"
+    with TemporaryDirectory(prefix="raftkafka-trial-", dir=RUN) as directory:
+        script, errors = Path(directory, _TRIAL.name), Path(directory, "errors")
+        script.write_bytes(_TRIAL.read_bytes())
+        errors.touch()
+        try:
+            unit.write_text(_trial_unit(place, script, errors))
+            unit.chmod(0o644)
+            _run(place, ["systemctl", "start", unit.name], errors=errors)
+        finally:
+            unit.unlink(missing_ok=True)
 
 
-def _sandbox() -> list[str]:
-    manager = subprocess.run(["systemctl", "show", "--property=Version"], capture_output=True, check=False)
-    if not manager.stdout:  # an image is being built
-        return []
-    unit = (Path(__file__).parents[1] / "raftkafka@.service").read_text()
-    lines = re.findall(r"^\w+=.*", unit.partition("[Service]")[2].partition("[Install]")[0], re.MULTILINE)
-    limits = [each for each in lines if not _NOT_OF_THE_SANDBOX.match(each)]
-    properties = [f"--property={each}" for each in ("DynamicUser=yes", f"RuntimeMaxSec={TRIAL_MAX_S}", *limits)]
-    return ["systemd-run", "--quiet", "--wait", "--pipe", "--collect", *properties]
+def _has_systemd() -> bool:
+    return bool(subprocess.run(["systemctl", "show", "--property=Version"], capture_output=True, check=False).stdout)
 
 
-def _run(place: Path, command: list[str], given: str) -> None:
+def _trial_unit(place: Path, script: Path, errors: Path) -> str:
+    service = (Path(__file__).parents[1] / "raftkafka@.service").read_text()
+    settings = re.findall(r"^\w+=.*", service.partition("[Service]")[2].partition("[Install]")[0], re.MULTILINE)
+    lines = [
+        "[Unit]",
+        f"Description=trial of raftkafka {place.name}",
+        "CollectMode=inactive-or-failed",
+        "[Service]",
+        "Type=oneshot",
+        f"ExecStart={place}/bin/python -I -",
+        f"StandardInput=file:{script}",
+        "StandardOutput=null",
+        f"StandardError=file:{errors}",
+        f"TimeoutStartSec={TRIAL_MAX_S}",
+        "DynamicUser=yes",
+        *(each for each in settings if not _NOT_OF_THE_SANDBOX.match(each)),
+    ]
+    return "\n".join(lines) + "\n"
+
+
+def _run(place: Path, command: list[str | Path], *, given: bytes = b"", errors: Path | None = None) -> None:
+    """If the file `errors` has any, they explain a failure better than the command's own."""
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     try:
         done = subprocess.run(
-            command, input=given.encode(), capture_output=True, env=environment, timeout=TRIAL_MAX_S, check=False
+            command, input=given, capture_output=True, env=environment, timeout=TRIAL_MAX_S, check=False
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise BundleError(f"the build in {place} or its Python does not start: {error}") from error
     if done.returncode:
-        *before, last = done.stderr.decode(errors="replace").strip().splitlines() or [f"exit code {done.returncode}"]
+        said = (errors and errors.read_bytes()) or done.stderr
+        *before, last = said.decode(errors="replace").strip().splitlines() or [f"exit code {done.returncode}"]
         raise BundleError(f"the build in {place} does not start: {last}", details=before)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 import subprocess
 
 import pytest
@@ -18,7 +20,7 @@ SERVING = "controller, term 3; 6 partitions"
 
 @pytest.fixture
 def machine(tmp_path, monkeypatch):
-    monkeypatch.setattr(builds, "_sandbox", list)
+    monkeypatch.setattr(builds, "_has_systemd", lambda: False)
     machine = Machine(**{name: tmp_path / name for name in ("etc", "state", "units", "vendor_units", "opt", "run")})
     for path in (machine.etc, machine.run / "systemd/system"):
         path.mkdir(parents=True)
@@ -70,6 +72,34 @@ def test_a_whole_build_is_tried_again_before_a_node_starts(machine, tmp_path):
     (tmp_path / "system-library").unlink()
     assert builds.choose(machine, "1", starts_node=False)[0] == "1"
     assert builds.choose(machine, "1", starts_node=True)[0] == "1-again-1"
+
+
+_SYSTEMCTL = """#!/bin/sh
+unit=RUN/systemd/system/$2
+cp "$unit" RUN/../trial.service
+value() { sed -n "s/^$1=\\(file:\\)\\?//p" "$unit"; }
+$(value ExecStart) <"$(value StandardInput)" 2>"$(value StandardError)" || { echo Job failed >&2; exit 1; }
+"""
+
+
+@pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="needs systemd's tools")
+@pytest.mark.parametrize(("trial", "cause"), [("echo no libuv >&2; exit 1", "no libuv"), ("exit 1", "Job failed")])
+def test_the_trial_needs_only_systemctl_and_leaves_nothing(machine, monkeypatch, tmp_path, trial, cause):
+    (tmp_path / "systemctl").write_text(_SYSTEMCTL.replace("RUN", str(machine.run)))
+    (tmp_path / "systemctl").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.setattr(builds, "_has_systemd", lambda: True)
+    monkeypatch.setattr(builds, "RUN", machine.run)
+    builds.prove(build(machine, "1"))
+    with pytest.raises(BundleError, match=f"does not start: {cause}"):
+        builds.prove(build(machine, "2", trial=trial))
+    assert [each.name for each in machine.run.rglob("*")] == ["systemd", "system"]
+    unit = tmp_path / "trial.service"
+    assert {"DynamicUser=yes", "MemoryDenyWriteExecute=yes"} <= set(unit.read_text().splitlines())
+    assert (
+        unit.name
+        not in subprocess.run(["systemd-analyze", "verify", unit], capture_output=True, text=True, check=True).stderr
+    )
 
 
 class Systemd:
