@@ -127,7 +127,9 @@ class Libraries:
             if published:
                 _pip(target, "download", "--only-binary=:all:", f"--dest={directory}", *kind, *published)
             if built:
-                _pip(target, "wheel", f"--build-constraint={lock.as_uri()}", f"--wheel-dir={directory}", *built)
+                # pip's configuration may forbid sources, which are all that these libraries have.
+                sources = ["--only-binary=:none:", f"--build-constraint={lock.as_uri()}"]
+                _pip(target, "wheel", *sources, f"--wheel-dir={directory}", *built)
             self._wheels |= {path.name: path.read_bytes() for path in Path(directory).glob("*.whl")}
 
 

@@ -79,6 +79,30 @@ def test_pip_fetches_for_the_host_and_not_for_this_machine():
     assert set(Libraries(PINS, {}).wheels(Target.of(HOST | ARM))) == {WHEELS[1], WHEELS[-1]}
 
 
+_BACKEND = """
+import shutil
+def build_wheel(directory, *_, **__):
+    shutil.copy("avro-1.0-py3-none-any.whl", directory)
+    return "avro-1.0-py3-none-any.whl"
+"""
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("index")
+def test_a_library_that_has_only_sources_is_built_although_pip_is_to_take_only_wheels(tmp_path, monkeypatch):
+    (source := tmp_path / "avro-1.0").mkdir()
+    (source / "pyproject.toml").write_text('[build-system]\nrequires=[]\nbuild-backend="b"\nbackend-path=["."]\n')
+    (source / "b.py").write_text(_BACKEND)
+    info = {"METADATA": "Metadata-Version: 2.1\nName: avro\nVersion: 1.0\n", "WHEEL": "Wheel-Version: 1.0\n"}
+    wheel = wheel_of({f"avro-1.0.dist-info/{name}": text for name, text in info.items()})
+    (source / "avro-1.0-py3-none-any.whl").write_bytes(wheel)
+    with tarfile.open(tmp_path / "avro-1.0.tar.gz", "w:gz") as archive:
+        archive.add(source, source.name)
+    monkeypatch.setenv("PIP_ONLY_BINARY", ":all:")
+    monkeypatch.setenv("PIP_NO_CACHE_DIR", "1")
+    assert list(Libraries("avro==1.0  # registry\n", {}).wheels(Target.of(HOST))) == ["avro-1.0-py3-none-any.whl"]
+
+
 @pytest.mark.long
 @pytest.mark.usefixtures("index")
 def test_a_library_without_a_fitting_wheel_is_named_by_pips_own_words(capsys):
