@@ -24,12 +24,17 @@ _PEM_LINE: Final = re.compile(r"[A-Za-z0-9+/]{24,}")
 
 def may_show(key: str, value: str) -> bool:
     meant = key if is_known(key) else similar(key, cutoff=_LIKENESS)
-    return meant is not None and not is_secret(meant) and not is_secret(key) and not _CREDENTIALS.search(value)
+    return meant is not None and not is_secret(meant) and not is_secret(key) and not has_credentials(value)
+
+
+def has_credentials(value: str) -> bool:
+    """Whether the value of a harmless key seems to hold a secret."""
+    return bool(_CREDENTIALS.search(value))
 
 
 def without_quotes(message: str, key: str, value: str) -> str:
     """A parser's message about an invalid value. The parsers of secrets quote nothing of them."""
-    return message if is_secret(key) or not _CREDENTIALS.search(value) else _QUOTED.sub(HIDDEN, message)
+    return message if is_secret(key) or not has_credentials(value) else _QUOTED.sub(HIDDEN, message)
 
 
 def is_pem_line(key: str) -> bool:

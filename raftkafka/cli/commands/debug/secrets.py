@@ -18,7 +18,7 @@ _SHORT: Final = 6
 _NAME: Final = r"(?:password|passphrase|secret|token|hmac|credentials?|user\.info|jaas\.config|(?:access|secret|api|account)[._-]?key)"
 _QUOTED: Final = r"""(?:\\?"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'?)"""
 _PRIVATE_KEY: Final = re.compile(r"-----BEGIN [A-Z ]*PRIVATE KEY-----(?:(?s:.){0,16000}?-----END [A-Z ]*-----|.*)")
-_URL_LOGIN: Final = re.compile(r"(://)([^\s\"'/]*:[^\s\"']*|[^\s\"'/]+)(?=@)")
+_URL_LOGIN: Final = re.compile(r"(://)([^\s\"'/]*:[^\s\"]*|[^\s\"'/]+)(?=@)")
 _URL_QUERY: Final = re.compile(r"(://[^\s\"'?]*\?)([^\s\"']+)")
 _SHAPES: Final = (
     _URL_LOGIN,

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from raftkafka.cli.commands.debug.secrets import HIDDEN, Secrets
+from raftkafka.settings.files.hiding import has_credentials
 from raftkafka.settings.files.properties import escaped, scan
 from raftkafka.settings.files.recognition import SHAPING
 from raftkafka.settings.keys import BY_NAME
@@ -48,7 +49,7 @@ def shown(pairs: Pairs) -> str:
 
 def _line(key: str, value: str) -> str:
     if _is_harmless(key):
-        return f"{key}={escaped(value)}"
+        return f"{key}={HIDDEN if has_credentials(value) else escaped(value)}"
     if _KEY.fullmatch(key) and value:
         return f"{key}={HIDDEN}"
     # A line of a PEM key or a JAAS config that has lost its backslash reads as a key.

@@ -64,6 +64,7 @@ def test_one_secret_does_not_shield_another(known, text, expected):
         "-----BEGIN PRIVATE KEY-----\\nhunter2",
         "https://user:a/b@hunter2@host/path",
         "https://hunter2@host",
+        "https://user:it's-hunter2@host",
         "az://container?sv=1&sig=hunter2",
         'PlainLoginModule required user_alice="hunter2";',
         "sasl.password=hunter2",
@@ -105,6 +106,25 @@ def test_a_secret_setting_is_hidden_and_searched_for(text):
     learn_settings(pairs_in(text), secrets)
     assert shown(pairs_in(text)) == f"{text.partition('=')[0]}=[hidden]\n"
     assert secrets.removed_from("got hunter22") == "got [hidden]"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "schema.registry.url=http://bob:it's-hunter2@host",
+        'otel.exporter.otlp.endpoint=http://bob:"hunter2@host',
+        "object.store.url=s3://id:a hunter2@bucket",
+        "object.store.endpoint=bob:hunter2@host",
+        "num.partitions=3\\\nssl.keystore.password = hunter2",
+    ],
+)
+def test_a_secret_in_a_harmless_setting_is_hidden(text):
+    assert shown(pairs_in(text)) == f"{text.partition('=')[0]}=[hidden]\n"
+
+
+def test_addresses_are_shown():
+    text = "controller.quorum.voters=1@a:9093,2@b:9093\nlisteners=A://a:1,B://[::1]:2\nobject.store.url=s3://a/b\n"
+    assert shown(pairs_in(text)) == text
 
 
 def test_comments_and_stray_lines_are_not_shown():
