@@ -92,9 +92,12 @@ def show_steps(steps: Sequence[tuple[str, object, str]]) -> None:
 
 
 def work_of(
-    host: Host, node: Node, update: Update, program: Program, *, options: Sequence[str], restarts: bool
+    host: Host, node: Node, update: Update, program: Program, *, options: Sequence[str], restarts: bool, rotates: bool
 ) -> Work:
-    """Have the host check its bundle and its program. With `restarts`, its node restarts anyway. Raises HostError."""
+    """Have the host check its bundle and its program. Raises HostError.
+
+    With `restarts`, its node restarts anyway. If the run `rotates` the secret, the node restarts after this work.
+    """
     facts = host.facts
     # A host keeps its secret: only a rotation changes that.
     bundle = update.bundle(node, facts.files.get(SECRET) if facts.record else None)
@@ -104,7 +107,7 @@ def work_of(
         found = json.loads(host.step("plan", "node", *options))
         files, keys, restarts = found["files"], found["keys"], restarts or found["restarts"]
     restarts = restarts or facts.is_outdated
-    starts = ["--starts-node"] if restarts or not facts.is_running else []
+    starts = ["--starts-node"] if restarts or rotates or not facts.is_running else []
     build, _, damage = host.step("choose-build", program.build, *starts).partition(" ")
     return Work(
         host=host,

@@ -114,7 +114,7 @@ class _Run:
 
     def result(self) -> Result:
         update, founds = self._update(self._wishes), not self._cluster.founded
-        works = self._works(update, restarts=self._options.restarts)
+        works = self._works(update, restarts=self._options.restarts, rotates=self._rotation is not None)
         self._check_secrets(update, works)
         self._check_removals()
         self._monitoring.compare(update)
@@ -137,7 +137,7 @@ class _Run:
                 self._rotation.finish(self._live)
             # The directory and the hosts' records learn the new secret.
             update = self._update(replace(self._wishes, renews=False))
-            works = self._works(update, restarts=False)
+            works = self._works(update, restarts=False, rotates=False)
             self._carry_out(update, works, plan.shipments(works, self._program))
         self._monitoring.carry_out()
         if self._monitored_by != self._cluster.prometheus:
@@ -163,14 +163,16 @@ class _Run:
             stand_ins=stand_ins,
         )
 
-    def _works(self, update: Update, *, restarts: bool) -> list[plan.Work]:
+    def _works(self, update: Update, *, restarts: bool, rotates: bool) -> list[plan.Work]:
         # ssh has reached each host by its name, also behind NAT.
         options = ["--skip-host-check", *(["--edited", self._wishes.edited] if self._wishes.edited else [])]
         options += ["--found-again"] if self._options.founds_again else ["--join"] if self._cluster.founded else []
         nodes = dict(zip(self._hosts, self._cluster.nodes, strict=True))
         return on_each(
             nodes,
-            lambda each: plan.work_of(each, nodes[each], update, self._program, options=options, restarts=restarts),
+            lambda each: plan.work_of(
+                each, nodes[each], update, self._program, options=options, restarts=restarts, rotates=rotates
+            ),
         )
 
     def _check_secrets(self, update: Update, works: Sequence[plan.Work]) -> None:

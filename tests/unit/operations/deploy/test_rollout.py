@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -120,6 +121,15 @@ def test_a_rotation_that_fails_at_any_step_keeps_the_nodes_together_and_is_finis
         (rotation.unfinished(site.hosts) or first).finish(live)
         assert [each.facts.files for each in site.hosts] == [{"cluster.secret": first.new}] * 3
     assert allowed == 3 * 3 * 3 + 3
+
+
+@pytest.mark.parametrize(("rotates", "build"), [(False, "1"), (True, "1-again-1")])
+def test_a_build_is_tried_before_a_rotation_stops_its_node(rotates, build):
+    site = Site()
+    host, update = site.hosts[0], SimpleNamespace(bundle=lambda *_: {"node-1.pem": b""})
+    host.step = lambda *words: "1-again-1 no libssl" if "--starts-node" in words else "1"
+    node, program = site.cluster.nodes[0], SimpleNamespace(build="1")
+    assert plan.work_of(host, node, update, program, options=(), restarts=False, rotates=rotates).build == build
 
 
 def test_no_rotation_begins_while_the_secrets_differ_or_a_host_has_further_nodes():
