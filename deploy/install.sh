@@ -139,7 +139,8 @@ else
   run mkdir -p "$opt/versions"
   run "${venv[@]}" "$place"
   pip=("$place/bin/python" -P -m pip --disable-pip-version-check --quiet)
-  [[ ! $own_pip ]] || pip=(env "PYTHONPATH=$own_pip" "${pip[@]}")
+  # --isolated still reads /etc/pip.conf, which may have a target, a prefix or constraints.
+  [[ ! $own_pip ]] || pip=(env "PYTHONPATH=$own_pip" PIP_CONFIG_FILE=/dev/null "${pip[@]}")
   case $from in
     archive | deploy) run "${pip[@]}" --isolated install --no-index --no-deps --ignore-installed "$here"/wheels/*.whl ;;
     checkout) run "${pip[@]}" install "${source}[registry]" --constraint "$source/requirements.lock" ;;

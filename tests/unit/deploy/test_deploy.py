@@ -339,6 +339,16 @@ def test_the_same_files_give_the_same_archive(tmp_path: Path, dist: Any) -> None
 
 @pytest.mark.long
 @needs_systemd
+def test_the_pip_of_an_archive_ignores_the_machines_configuration(tmp_path: Path, dist: Any, python: str) -> None:
+    here = content(tmp_path / "content", dist)
+    (here / "wheels" / "pip-26.0-py3-none-any.whl").touch()
+    (here / "PROGRAM").write_text("1.2.3-abc 1.2.3\n")
+    done = script("install.sh", "--dry-run", "--from", "deploy", "--python", python, directory=here)
+    assert re.search(r"PIP_CONFIG_FILE=/dev/null .* --isolated install", done.stdout)
+
+
+@pytest.mark.long
+@needs_systemd
 def test_an_archive_installs_what_is_in_it_and_nothing_that_is_damaged(tmp_path: Path, dist: Any, python: str) -> None:
     path = dist.pack(content(tmp_path / "content", dist), tmp_path / "out", version="1.2.3")
     (tmp_path / "unpacked").mkdir()
