@@ -28,6 +28,8 @@ _SHAPES: Final = (
     re.compile(r"""(?i)(authorization["']?[=:] ?["']?)[^\n"']+"""),
     re.compile(r"\b((?:Bearer|Basic) )[\w+/=.~-]{12,}"),
     re.compile(r"\b()eyJ[\w-]+\.[\w-]+\.[\w-]*"),  # a JSON web token
+    # A node that refuses its file quotes the first word of a stray line, which may be a password.
+    re.compile(r"(unknown key ')(?![a-z][a-z0-9_-]*(?:\.[a-z0-9_-]+)+')\S*(?=')"),
     # Nodes log no records, but the message of an unforeseen exception may quote bytes.
     re.compile(r"""((?<![\w'"])b)(?:'(?:[^'\\\n]|\\.)*'|"(?:[^"\\\n]|\\.)*")"""),
 )

@@ -34,7 +34,9 @@ def learn_settings(pairs: Pairs, secrets: Secrets) -> None:
     """Tell `secrets` what `shown` hides."""
     for key, value in pairs:
         secrets.learn_urls(value)
-        if is_secret(key):
+        if not value and len(key) >= _UNKNOWN_SECRET_MIN and _unprefixed(key) not in _KNOWN:
+            secrets.learn(key)  # a value that has slipped onto a line of its own
+        elif is_secret(key):
             # A CA's certificate counts as secret, but its markers and lines are in no log.
             if not key.endswith((".certificates", ".certificate.chain")):
                 secrets.learn(value)
@@ -57,4 +59,8 @@ def _line(key: str, value: str) -> str:
 
 
 def _is_harmless(key: str) -> bool:
-    return _LISTENER_PREFIX.sub("", key, count=1) in _KNOWN and not is_secret(key)
+    return _unprefixed(key) in _KNOWN and not is_secret(key)
+
+
+def _unprefixed(key: str) -> str:
+    return _LISTENER_PREFIX.sub("", key, count=1)

@@ -14,6 +14,8 @@ from raftkafka.cli.commands.debug.command import _is_about
 from raftkafka.cli.commands.debug.from_cluster import http_origin, login_for
 from raftkafka.cli.commands.debug.secrets import Secrets
 from raftkafka.cli.commands.debug.settings import learn_settings, pairs_in, shown
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.node.main import load_settings
 from raftkafka.operations.deploy.cluster import Cluster, Node
 from raftkafka.settings.parsers import optional_listener
 
@@ -85,6 +87,7 @@ def test_the_shape_of_a_secret_is_enough(text):
 def test_ordinary_lines_stay():
     text = (
         "cannot read cluster.secret: No such file\ncluster.secret.file=/a\n1@b:9093 https://c:9644/d Bob's 'b' or 'c'\n"
+        "unknown key 'num.partition'; did you mean 'num.partitions'?"
     )
     assert Secrets().removed_from(text) == text
 
@@ -125,6 +128,20 @@ def test_a_secret_in_a_harmless_setting_is_hidden(text):
 def test_addresses_are_shown():
     text = "controller.quorum.voters=1@a:9093,2@b:9093\nlisteners=A://a:1,B://[::1]:2\nobject.store.url=s3://a/b\n"
     assert shown(pairs_in(text)) == text
+
+
+@pytest.mark.parametrize(
+    ("stray", "is_still_there"), [("Hunter2", False), ("it's-hunter2", False), ("my.hunter2", True)]
+)
+def test_a_password_on_a_line_of_its_own_is_removed_from_the_refusal(tmp_path, stray, is_still_there):
+    text = f"node.id=1\nlog.dirs={tmp_path}\nssl.key.password=\n{stray}\n"
+    (tmp_path / "server.properties").write_text(text)
+    with pytest.raises(ConfigurationError, match=stray) as refusal:
+        load_settings(str(tmp_path / "server.properties"))
+    secrets = Secrets()
+    learn_settings(pairs_in(text if is_still_there else ""), secrets)
+    journal = secrets.removed_from(str(refusal.value))
+    assert "unter2" not in journal
 
 
 def test_comments_and_stray_lines_are_not_shown():
