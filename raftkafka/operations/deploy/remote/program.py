@@ -10,7 +10,6 @@ import base64
 import hashlib
 import io
 import re
-import sys
 import tarfile
 import zipfile
 from collections.abc import Mapping
@@ -51,10 +50,11 @@ class Program:
     def shipment(self, probed: Mapping[str, str]) -> dict[str, bytes]:
         """The wheels for a host with these facts of deploy/prerequisites.sh. Raises SupplyError."""
         target = Target.of(probed)
-        if target.python != sys.version_info[:2]:
-            raise SupplyError(f"this release has no compiled code for its {target}: {probed['get-python']}")
         if GENERATED not in self._files:
             raise SupplyError(f"this rk has no compiled code to give it ({loader.defect()}), or give --archive")
+        # The modules tell for which Python their C was generated. An archive's may differ from this machine's.
+        if not any(".cpython-{}{}-".format(*target.python) in name for name in self._files):
+            raise SupplyError(f"this release has no compiled code for its {target}: {probed['get-python']}")
         if "compiler" in probed and not self._is_compiled_for(probed["suffix"], target):
             raise SupplyError(
                 f"this rk has no compiled code for {target}. Give --archive with one that make dist has built on "

@@ -132,6 +132,13 @@ def test_no_host_gets_a_program_that_would_run_uncompiled(files, host, refusal):
         Program(SOURCES | files).shipment(HOST | host)
 
 
+def test_an_archive_decides_which_python_fits_and_not_this_machine():
+    program = Program(SOURCES | {name.replace("-315-", "-316-"): content for name, content in COMPILED.items()})
+    assert program.shipment(HOST | {"suffix": SUFFIX.replace("-315-", "-316-")})
+    with pytest.raises(SupplyError, match=r"no compiled code for its Python 3\.15"):
+        program.shipment(HOST)
+
+
 @pytest.mark.long
 def test_the_code_of_other_sources_is_not_shipped(monkeypatch):
     monkeypatch.setattr(loader, "changed_file", lambda: "a.py")
