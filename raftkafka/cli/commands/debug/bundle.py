@@ -44,6 +44,9 @@ class Bundle:
             self.lacks(f"the beginning of {name}", f"a file has at most {FILE_BYTES_MAX >> 20} MiB")
         self._files[name] = text.removesuffix("\n") + "\n"
 
+    def discard(self, name: str) -> None:
+        del self._files[name]
+
     def lacks(self, what: str, why: str) -> None:
         self._missing.append(f"{what}: {why}")
 

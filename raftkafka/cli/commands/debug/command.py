@@ -102,7 +102,7 @@ def bundle(
         say("asking the cluster")
         run(from_cluster.collect(found, access, _origins(cluster) if _is_about(cluster, servers) else {}))
     if cluster is None:
-        found.lacks("the logs", f"{directory} is not this cluster's directory of rk deploy: add them by hand")
+        found.lacks("the logs", "add them by hand, or name the directory of rk deploy with --deployment")
     else:
         hosts = Ssh(ssh_command, packaged.kit())
         for node in (*cluster.nodes, *(each for each in cluster.leaving if each.node_id not in _origins(cluster))):

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import base64
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
@@ -31,6 +32,7 @@ from raftkafka.settings.values import Listener
 STATUS: Final = {"status.txt": "cluster status", "status.json": "cluster status --json"}
 """Files, and the commands of `rk` that print them. These also take a node's login."""
 _LISTS: Final = {"topics.json": "topic describe --json", "groups.json": "group list --json"}
+_NODE_INFO: Final = re.compile(r'(?m)^raftkafka_node_info\{cluster_id="([^"]*)",node_id="(\d+)"')
 _COMMAND_MAX_S: Final = 120.0
 _METRICS_BYTES_MAX: Final = 8 * FILE_BYTES_MAX
 
@@ -49,9 +51,11 @@ class Access:
 async def collect(bundle: Bundle, access: Access, deployed: Mapping[int, str]) -> None:
     """`deployed` has the HTTP origins of the nodes that are known without the cluster, which may be down."""
     origins, brokers = dict(deployed), list[DescribedBroker]()
+    cluster_id = ""
     with bundle.trying("the cluster's status and the running settings"):
         async with access.client as admin:
-            brokers += (await admin.describe_cluster()).brokers
+            described = await admin.describe_cluster()
+            brokers, cluster_id = [*described.brokers], described.cluster_id
             found = await asyncio.gather(*(_settings(bundle, admin, each) for each in brokers))
         origins |= {broker.node_id: each for broker, each in zip(brokers, found, strict=True) if each}
         for name, words in (STATUS if access.node_login else STATUS | _LISTS).items():
@@ -59,8 +63,10 @@ async def collect(bundle: Bundle, access: Access, deployed: Mapping[int, str]) -
         if access.node_login:
             bundle.lacks(", ".join(_LISTS), "they need a user's login, not --server-properties")
     for node_id in sorted({each.node_id for each in brokers} - origins.keys()):
-        bundle.lacks(f"the metrics of node {node_id}", "it has not named an HTTP listener")
-    await asyncio.gather(*(_pages(bundle, access, node_id, each) for node_id, each in origins.items()))
+        is_off = f"node-{node_id}/running.properties" in bundle
+        why = "it has no HTTP listener" if is_off else "without its settings, its HTTP listener is not known"
+        bundle.lacks(f"the metrics of node {node_id}", why)
+    await asyncio.gather(*(_pages(bundle, access, cluster_id, node_id, each) for node_id, each in origins.items()))
 
 
 def http_origin(listener: Listener | None, host: str) -> str | None:
@@ -119,22 +125,43 @@ def _command(bundle: Bundle, access: Access, name: str, words: str) -> None:
         bundle.lacks(f"a part of {name}" if done.stdout else name, done.stderr)
 
 
-async def _pages(bundle: Bundle, access: Access, node_id: int, start: str) -> None:
+async def _pages(bundle: Bundle, access: Access, cluster_id: str, node_id: int, start: str) -> None:
+    """`cluster_id` is empty if the cluster has not answered."""
     wait_s = access.timeout_ms / 1000
     limits = HttpLimits(total_s=2 * wait_s, wait_s=wait_s, response_bytes=_METRICS_BYTES_MAX)
     what = f"the metrics of node {node_id} at {start}"
+    if access.node_login:
+        what += " (if they need a login or a truststore, use --command-config)"
     with bundle.trying(what):
         tls = client_security(access.options).tls  # type: ignore[arg-type]
         health = await send(HttpRequest(url=f"{start}/health/ready", tls=tls), limits)
-        bundle.add(f"node-{node_id}/health.txt", f"{health.status} {health.body.decode(errors='replace')}")
+        name = f"node-{node_id}/health.txt"
+        bundle.add(name, f"{health.status} {health.body.decode(errors='replace')}")
         request = HttpRequest(url=f"{start}/metrics", headers=login_for(start, access.options), tls=tls)
         answer = await send(request, limits)
         if answer.status != HTTPStatus.OK:
             bundle.lacks(what, f"HTTP {answer.status} {answer.reason}")
             return
-        lines = answer.body.decode(errors="replace").splitlines(keepends=True)
+        text = answer.body.decode(errors="replace")
+        if stranger := _stranger_in(text, cluster_id, node_id):
+            bundle.discard(name)
+            bundle.lacks(what, f"{stranger} answers there")
+            return
+        lines = text.splitlines(keepends=True)
         # The rows of partitions come first, so that they are what is cut from a large cluster's file.
         lines = sorted((each for each in lines if not each.startswith("#")), key=lambda each: "partition=" not in each)
         bundle.add(f"node-{node_id}/metrics.txt", "".join(lines))
         builds = [each for each in lines if each.startswith("raftkafka_build_info")]
         bundle.add(f"node-{node_id}/version.txt", "".join(builds))
+
+
+def _stranger_in(metrics: str, cluster_id: str, node_id: int) -> str:
+    """Whose metrics these are, if not the node's. Containers that publish their ports all name the same listener."""
+    if "raftkafka_" not in metrics:
+        return "another program"
+    for its_cluster, its_node in _NODE_INFO.findall(metrics):
+        if cluster_id and its_cluster not in ("", cluster_id):
+            return f"a node of the cluster {its_cluster}"
+        if int(its_node) != node_id:
+            return f"node {its_node}"
+    return ""
