@@ -28,6 +28,10 @@ _UNLESS_CONFIGURED: Final = {
 _PREFIX: Final = b"#rk-deploy "
 _START: Final = 'import json; exec(json.loads(open(0, "rb", 0, closefd=False).readline()))'
 """It reads without a buffer, which would take the agent's first requests with it."""
+_CHECK_INPUT: Final = (
+    b"[[ $is_whole ]] || fact missing 'a login script reads input: let it do that only if it has a terminal'\n"
+)
+"""Such a script would take the agent's source, or the password for sudo."""
 PING_S: Final = 10.0
 PIECE_BYTES: Final = 1 << 20
 PROBE_MAX_S: Final = 300.0
@@ -73,7 +77,8 @@ class Ssh:
 
     def probe(self, host: str | None, others: Sequence[str] = ()) -> dict[str, list[str]]:
         """The facts of deploy/prerequisites.sh by name. Raises HostError."""
-        script = self.kit["prerequisites.sh"] + f"{shlex.join(['report', *others])} </dev/null\n".encode()
+        report = f"{shlex.join(['report', *others])} </dev/null\n".encode()
+        script = b"is_whole=1\n" + self.kit["prerequisites.sh"] + _CHECK_INPUT + report
         done = self._once(host, ["bash", "-s"], script)
         facts: dict[str, list[str]] = {}
         for line in done.stdout.splitlines():

@@ -55,6 +55,13 @@ def test_the_operators_timeouts_stay(tmp_path, own, used):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(("login", "is_named"), [("read answer", True), ("read -n1 key", True), ("true", False)])
+def test_a_login_script_that_reads_is_named_before_it_gets_a_password(login, is_named):
+    ssh = Ssh(["bash", "-c", f'[[ $* == *-G* ]] || {{ {login}; eval "${{!#}}"; }}', "ssh"], packaged.kit())
+    assert any("login script reads input" in each for each in ssh.probe("host").get("missing", ())) == is_named
+
+
+@pytest.mark.long
 @pytest.mark.skipif(os.geteuid() != 0, reason="the agent works as root")
 def test_text_of_a_login_script_does_no_harm_and_a_failure_shows_its_output(capsys):
     ssh = Ssh(
