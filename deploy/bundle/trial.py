@@ -14,6 +14,6 @@ for library in Path(sysconfig.get_path("platlib")).rglob("*.so"):
         ctypes.CDLL(str(library))
 
 with BlockingCluster(processes=True, topics=["trial"]) as cluster:
-    rk = [Path(sys.executable).with_name("rk"), "produce", "trial", "--bootstrap-server", cluster.bootstrap]
+    rk = [str(Path(sys.executable).with_name("rk")), "produce", "trial", "--bootstrap-server", cluster.bootstrap]
     subprocess.run(rk, input=b"a record\n", check=True)
     assert [record.value for record in cluster.records("trial", at_least=1)] == [b"a record"]
