@@ -70,10 +70,11 @@ def bundle(
     and settings file over SSH, even if the cluster is down. Unless you name a cluster, the command takes the one in DIR.
 
     The command changes nothing. What it cannot get is named on the screen and in missing.txt, and the exit code is 1
-    only if it gets nothing. Each file has at most 8 MiB.
+    only if it gets nothing. It lists only the topics and groups that your user may describe. Each file has at most 8 MiB.
 
     Only the values of known, harmless settings are shown, and passwords, keys and tokens are removed from all files.
-    The names of hosts, users, topics and groups stay, so read the archive before you publish it.
+    The names of hosts, users, topics and groups stay, and a password that is a common word can be guessed from the
+    places where it is hidden. So read the archive before you publish it.
     """
     from raftkafka.cli.commands.debug import from_cluster, from_hosts
     from raftkafka.cli.commands.debug.bundle import Bundle
