@@ -60,7 +60,9 @@ def _create_logins(context: click.Context, parameter: click.Parameter, server_pr
     multiple=True,
     help="A setting for one host, such as broker.rack.",
 )
-@click.option("--renew", is_flag=True, help="Issue new certificates. Any run renews those that end within 30 days.")
+@click.option(
+    "--renew", is_flag=True, help="Issue new certificates. Those that end within 30 days are renewed unasked."
+)
 @click.option(
     "--days",
     metavar="N",

@@ -39,6 +39,7 @@ class Story:
         self._admin.install_by_readme()
         self._monitoring.start()
         logins.remove_ensurepip(self._site.hosts[1])
+        shell(self._site.hosts[3], "systemctl mask --quiet --now dbus.socket dbus.service")  # a server may lack it
         for host in self._site.hosts.values():
             logins.remove_compiler(host)
         self._admin.follow(self._manual["Install"])

@@ -88,15 +88,28 @@ def test_an_agent_with_tls_loses_the_rules_of_an_earlier_release(host, listening
     host.start(*flags)
 
 
-def test_behind_a_login_only_the_journal_can_tell(host, listening):
+def test_a_reload_that_nothing_confirms_is_undone(host, listening, monkeypatch):
+    monkeypatch.setattr(prometheus_service, "JOURNAL_MAX_S", 0.5)
+    (host.place / "web.yml").write_text(f"basic_auth_users: {{alice: {BCRYPT}}}")
+    host.start(listening, "--web.config.file=web.yml")
+    host.program("journalctl", "#!/bin/sh\n")
+    with pytest.raises(HostError, match="its journal confirms no reload"):
+        host.compared().install()
+    assert (host.folder.exists(), host.config.read_text()) == (False, CONFIG)
+
+
+def test_behind_a_login_the_journal_and_a_scrape_of_our_own_tell(host, listening):
     (host.place / "web.yml").write_text(f"basic_auth_users: {{alice: {BCRYPT}}}")
     host.start(listening, "--web.config.file=web.yml")
     host.program("promtool", "#!/bin/sh\n")
     with pytest.raises(HostError, match="its reload has failed"):
         host.compared(**BAD_RULES).install()
     assert not host.folder.exists()
+    with pytest.raises(HostError, match=r"(?s)cannot scrape.*401"):
+        host.compared("older").install()
+    assert not host.folder.exists()
     said = host.compared().install()
-    assert "could not be checked" in said
+    assert "its login works on 1 node" in said
     assert "401" in said
 
     (host.folder / "unchecked").touch()  # as after an interrupted run

@@ -142,19 +142,24 @@ class Prometheus:
         try:
             if failure := self._failure_of(_INSTALL_FOLDER, *self._unwanted) or self._install_config(text):
                 raise RefusedError(f"its new files are refused:\n{failure}")
-            self._service.await_scrapes(self._targets, self._service.reload())
+            said = self._reload_and_check()
         except RefusedError as error:
             self._run(_PUT_BACK)
             raise HostError(f"{self.name}: Prometheus {self._reload_previous()}, because {error}") from error
-        except UncheckedError as error:
-            said = f"has its new files, but its reload and its targets could not be checked ({error})"
-        else:
-            alerts = "" if self._is_agent else ", and has the alerts"
-            said = f"scrapes {counted(len(self._targets), 'node')}{alerts}"
         self._run(_KEEP)
         if self._is_agent:
             said += "; an agent evaluates no alerts, so give prometheus/rules to the server that it writes to"
         return f"{self.name}: Prometheus {said}"
+
+    def _reload_and_check(self) -> str:
+        """Raises RefusedError."""
+        nodes, alerts = counted(len(self._targets), "node"), "" if self._is_agent else ", and has the alerts"
+        try:
+            self._service.await_scrapes(self._targets, self._service.reload())
+        except UncheckedError as error:
+            self._service.scrape_in_its_place(self._targets, self._folder)
+            return f"has reloaded{alerts}. It does not list its targets ({error}), but its login works on {nodes}"
+        return f"scrapes {nodes}{alerts}"
 
     def forget(self, deployment: str) -> str:
         """Take this cluster's password, job and rules away, and return a line that says what has happened."""
@@ -165,12 +170,11 @@ class Prometheus:
         left = self._remove_from_config()
         said = f"{self.name}: Prometheus has lost the password, the targets and the alerts of this cluster"
         try:
-            if self._service.is_running:
-                self._service.reload()
+            with suppress(UncheckedError):
+                if self._service.is_running:
+                    self._service.reload()
         except RefusedError as error:
-            return f"{said}, but keeps the alerts in memory, because {error}"
-        except UncheckedError as error:
-            said += f", but its reload could not be checked ({error})"
+            return f"{said}, but may keep the alerts in memory, because {error}"
         if left:
             return f"{said}; remove {self._folder} and its entries in {self._config} by hand: {left}"
         self._run(_DELETE)

@@ -1,6 +1,6 @@
 """The Prometheus service of a host: how it was started, its reload, and what it says about its targets.
 
-Invariant: a reload or a scrape counts only if Prometheus itself reports it. If it cannot be asked, the caller is told so.
+Invariant: a reload counts only if Prometheus itself reports it, over HTTP or in its journal.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import re
 import time
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import datetime
 from pathlib import PurePosixPath
 from typing import Any, Final
@@ -16,6 +16,7 @@ from urllib.parse import urlsplit
 
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.operations.deploy.contents import JOB
+from raftkafka.operations.deploy.logins import PROMETHEUS
 from raftkafka.operations.deploy.remote.session import Session
 
 UNIT: Final = "prometheus"
@@ -46,6 +47,19 @@ try:
 except (OSError, http.client.HTTPException) as error:
     sys.exit(str(error))
 """
+_SCRAPE: Final = """
+import base64, http.client, ssl, sys
+folder, user, address = sys.argv[1:]
+try:
+    login = base64.b64encode(user.encode() + b":" + open(folder + "/password", "rb").read().strip()).decode()
+    context = ssl.create_default_context(cafile=folder + "/ca.pem")
+    connection = http.client.HTTPSConnection(address, timeout=20, context=context)
+    connection.request("GET", "/metrics", headers={"Authorization": "Basic " + login})
+    answer = connection.getresponse()
+    sys.exit(None if answer.status == 200 else "HTTP %d %s" % (answer.status, answer.reason))
+except (OSError, http.client.HTTPException) as error:
+    sys.exit(str(error))
+"""
 
 
 class RefusedError(RaftKafkaError):
@@ -53,7 +67,7 @@ class RefusedError(RaftKafkaError):
 
 
 class UncheckedError(RaftKafkaError):
-    """Prometheus cannot be asked, for example because it wants a login."""
+    """Prometheus cannot be asked, for example because it wants a login. If it was to reload, its journal confirms that."""
 
 
 class Flags:
@@ -118,9 +132,10 @@ class Service:
         began = self._session.output("date", "+%s.%6N")
         try:
             was_sound, before_s = self._last_reload()
-        except UncheckedError:
+        except UncheckedError as error:
             self._signal()
-            self._await_journal(began)
+            if not self._await_journal(began):
+                raise RefusedError(f"it cannot be asked ({error}), and its journal confirms no reload") from error
             raise
         self._signal()
         for _ in _polls(RELOAD_MAX_S):
@@ -148,8 +163,13 @@ class Service:
                     failed[address].add(target["lastScrape"])
             if all(len(failed[each]) >= FAILED_SCRAPES_MAX for each in causes):
                 break
-        if causes:
-            raise RefusedError("\n".join(["it cannot scrape", *(f"  {each}: {why}" for each, why in causes.items())]))
+        _refuse_any(causes)
+
+    def scrape_in_its_place(self, addresses: Collection[str], folder: PurePosixPath) -> None:
+        """Read each node's metrics from this host, with the CA and the password in `folder`. Raises RefusedError."""
+        scrape = (self._python, "-I", "-c", _SCRAPE, folder, PROMETHEUS)
+        answers = {each: self._session.run(*scrape, each, only_waits=True) for each in addresses}
+        _refuse_any({each: done.reason for each, done in answers.items() if done.code})
 
     def _path(self, given: str) -> PurePosixPath:
         if self.is_running and not given.startswith("/"):
@@ -160,14 +180,15 @@ class Service:
         if (done := self._session.run("sh", "-c", _RELOAD)).code:
             raise RefusedError(f"it cannot be reloaded: {done.reason}")
 
-    def _await_journal(self, since: str) -> None:
-        """Raises RefusedError if the journal has the error of a reload. At some log levels it has no success."""
+    def _await_journal(self, since: str) -> bool:
+        """Whether the journal has a reload, which it lacks at some log levels. Raises RefusedError if that has failed."""
         for _ in _polls(JOURNAL_MAX_S):
             lines = self._journal(since)
             if errors := _errors_in(lines):
                 raise RefusedError(f"its reload has failed:\n{errors}")
             if any("Completed loading of configuration file" in each for each in lines):
-                return
+                return True
+        return False
 
     def _journal(self, since: str) -> list[str]:
         command = ["journalctl", "--unit", UNIT, f"--since=@{since}", "--output=cat", "--lines=1000", "--no-pager"]
@@ -197,6 +218,11 @@ class Service:
             raise UncheckedError(f"{self._scheme}://{address}{path}: {done.reason}")
         self._has_answered = True
         return done.out
+
+
+def _refuse_any(causes: Mapping[str, str]) -> None:
+    if causes:
+        raise RefusedError("\n".join(["it cannot scrape", *(f"  {each}: {why}" for each, why in causes.items())]))
 
 
 def _errors_in(journal: Sequence[str]) -> str:
