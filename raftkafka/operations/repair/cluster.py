@@ -75,8 +75,10 @@ def repair(files: Sequence[tuple[str, bytes]], known: Known) -> Repair:
         separate(nodes)
         _write_quorum(nodes)
         for node in nodes:
-            _write_secret(node, known, neighbours=len(nodes) - 1)
-            if known.certificates and _is_exposed(node):
+            is_protected = bool(known.certificates) and _is_exposed(node)
+            # A node with logins gets its first user from an `rk` that knows the secret.
+            _write_secret(node, known, is_needed=len(nodes) > 1 or is_protected)
+            if known.certificates and is_protected:
                 protect(node, known.certificates)
                 certified.append((node.node_id, node.address))
             _write_listeners(node, known)
@@ -141,10 +143,10 @@ def _write_quorum(nodes: Sequence[Node]) -> None:
             node.draft.put("process.roles", wanted, "to match controller.quorum.voters")
 
 
-def _write_secret(node: Node, known: Known, *, neighbours: int) -> None:
+def _write_secret(node: Node, known: Known, *, is_needed: bool) -> None:
     voters = split_list(node.draft.value(_VOTERS) or "")
     is_alone = not voters or (len(voters) == 1 and voters[0].startswith(f"{node.node_id}@"))
-    if (neighbours or not is_alone) and not node.draft.value("cluster.secret.file"):
+    if (is_needed or not is_alone) and not node.draft.value("cluster.secret.file"):
         why = "nodes prove to each other that they know the secret; the same file has to be on every node"
         node.draft.put("cluster.secret.file", known.secret_file, why, beside=_VOTERS)
 

@@ -64,6 +64,13 @@ def test_three_documented_files_become_a_cluster() -> None:
     assert change.text.endswith("Markdown emphasis was copied along with the value; the address of node 2")
 
 
+def test_a_single_node_that_gets_logins_gets_the_secret_for_its_first_user() -> None:
+    known = Known(addresses={1: "kafka1.example.com"}, is_trusted=False, secret_file="/etc/s", certificates="certs")
+    repaired = repair([("server", b"broker.id=1\nlisteners=PLAINTEXT://:9092\nlog.dirs=/data\n")], known)
+    assert repaired.certified
+    assert repaired.needs_secret
+
+
 def test_what_no_file_tells_is_asked_for_at_once() -> None:
     repaired = mended(*documented())
     asked = " ".join(each.options for each in repaired.questions)
