@@ -34,6 +34,7 @@ UNBOUNDED = {
     "node/start_directories.py",
     "operations/container/start.py",
     "operations/deploy/packaged.py",
+    "operations/deploy/remote/libraries.py",
     "operations/deploy/remote/program.py",
     "operations/local/loading.py",
     "operations/local/lost_data.py",

@@ -16,7 +16,7 @@ PARAMETERS = [(path, each) for path, command in commands(root) for each in comma
 
 AMOUNTS = {
     r"--.*-ms": ("2h", 7_200_000),
-    r"--wait|--watch": ("2m", 120),
+    r"--wait|--watch|--since": ("2m", 120),
     r"--days": ("48h", 2),
     r"--.*-bytes|--record-size": ("2KiB", 2_048),
     r"--throttle": ("2MB/s", 2_000_000),

@@ -53,6 +53,7 @@ folder, user, address = sys.argv[1:]
 try:
     login = base64.b64encode(user.encode() + b":" + open(folder + "/password", "rb").read().strip()).decode()
     context = ssl.create_default_context(cafile=folder + "/ca.pem")
+    context.verify_flags = 0x80000  # VERIFY_X509_PARTIAL_CHAIN, which an old Python cannot name
     connection = http.client.HTTPSConnection(address, timeout=20, context=context)
     connection.request("GET", "/metrics", headers={"Authorization": "Basic " + login})
     answer = connection.getresponse()

@@ -73,5 +73,5 @@ def test_any_certificate_of_the_chain_is_an_anchor(client, certificates, monkeyp
 def test_one_module_creates_the_contexts():
     creation = re.compile(rb"PROTOCOL_TLS_CLIENT|create_default_context|PARTIAL_CHAIN")
     found = [path.name for path in (ROOT / "raftkafka").rglob("*.py") if creation.search(path.read_bytes())]
-    # own_listener.py only wraps a context that it is given.
-    assert sorted(found) == ["client_contexts.py", "own_listener.py"]
+    # own_listener.py only wraps a context that it is given. prometheus_service.py has a script for a host without raftkafka.
+    assert sorted(found) == ["client_contexts.py", "own_listener.py", "prometheus_service.py"]
