@@ -9,17 +9,17 @@ from raftkafka.adapters.metrics.table import METRICS
 _PREAMBLE: Final = """\
 # Metrics
 
-Every node serves these metrics and the standard `process_*` ones for Prometheus, by default at `http://127.0.0.1:9644/metrics`.
+A node serves these Prometheus metrics, and on Linux the `process_*` ones, by default at `http://127.0.0.1:9644/metrics`.
 [Monitoring](../../ops/README.md) has alerts and dashboards. Only the controller exports the series of links, and a promoted link has no lag.
 
-A node exports at most 2000 series each of partitions, committed offsets, start offsets of share groups and mirrored topics. The `*_without_series` metrics count
+It exports series for at most 2000 each of partitions, committed offsets, start offsets of share groups and mirrored topics. The `*_without_series` metrics count
 the rest. It also exports the 2000 schedules that are most late, and the age of the 250 share groups whose records have waited longest.
 
 It counts the records of 250 share groups separately, and those of the others under `group=""`. These counters stay for an hour after the group last used the node.
 A leader that fails may miss a loss, but `rk why group` has the stored counts.
 
-`raftkafka_request_errors_total` counts a response once, by its own error code or else by the first one in its rows. A Kafka client that is newer than the node
-causes one harmless UNSUPPORTED_VERSION for each connection. A request that the controller refuses also counts there, with ACLs as ENVELOPE.
+`raftkafka_request_errors_total` counts a response once, by its own error code or else by the first one in its rows. A Kafka client newer than the node
+may cause one harmless UNSUPPORTED_VERSION for each connection. A request that the controller refuses also counts there, with ACLs as ENVELOPE.
 
 <!-- Generated: python -m tools.pages.metrics > docs/reference/metrics.md -->
 
