@@ -78,6 +78,7 @@ def bundle(
     """
     from raftkafka.cli.commands.debug import from_cluster, from_hosts
     from raftkafka.cli.commands.debug.bundle import Bundle
+    from raftkafka.client.connection.address import parse_bootstrap
     from raftkafka.operations.deploy import packaged
     from raftkafka.operations.deploy.remote.session import Ssh
     from raftkafka.operations.terminal.session import run
@@ -91,6 +92,8 @@ def bundle(
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--ssh") from error
     servers = bootstrap_server if server_properties or _is_cluster_named() else None
+    if servers is not None:
+        parse_bootstrap(servers)  # a wrong address is a mistake in the command, and not a cluster that is down
     cluster = _deployment(directory, servers)
 
     found = Bundle()
