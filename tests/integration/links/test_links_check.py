@@ -145,15 +145,16 @@ def intercepted(monkeypatch, before):
 
 
 @pytest.mark.parametrize("failure", [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.NETWORK_EXCEPTION])
-async def test_an_optional_request_that_fails_gives_one_warning(pair, monkeypatch, failure):
+async def test_an_optional_request_that_fails_gives_one_warning_for_each_comparison(pair, monkeypatch, failure):
     async def refuse(name):
         if name == refused:
             raise ApiError(failure, "not here")
 
     sites = await pair()
     intercepted(monkeypatch, refuse)
-    for refused in OPTIONAL:
-        assert len(await sites.check()) == 1, refused
+    for refused in ("DescribeLogDirs", *OPTIONAL):
+        # DescribeConfigs tells the topics' configs and the brokers' limits.
+        assert len(await sites.check()) == (2 if refused == "DescribeConfigs" else 1), refused
     assert await sites.check(copies_acls=False) == []
 
 
@@ -167,7 +168,8 @@ async def test_a_source_that_ignores_all_optional_requests_only_gives_warnings(p
     for name in ("LONG_S", "USUAL_S", "SHORT_S"):
         monkeypatch.setattr(steps, name, 0.3)
     said = " ".join(await sites.check())
-    assert [each for each in ("its configs", "its groups", "ACLs and quotas", "SCRAM users") if each not in said] == []
+    unread = ("its configs", "its groups", "ACLs and quotas", "SCRAM users", "sizes of its logs", "brokers' limits")
+    assert [each for each in unread if each not in said] == []
 
 
 async def test_a_request_without_an_answer_does_not_hold_up_the_others(pair, monkeypatch):

@@ -126,14 +126,17 @@ class Survey:
         await optional
         of_topics, (reading, seconds, round_trip_s), of_acls, users, settings, sizes = readings.result()
         tiered = await in_slices(configs.examine, found, context, selected, of_topics)
-        # Without DESCRIBE and DESCRIBE_CONFIGS on the source's cluster, the check compares neither sizes nor limits.
-        if not isinstance(sizes, ApiError):
+        if isinstance(sizes, ApiError):
+            found.note("room", f"the source does not tell the sizes of its logs ({sizes.code.name}); they may not fit")
+        else:
             # A tiered topic frees its local segments when a disk fills.
             await in_slices(
                 disk_space.examine, found, context, [each for each in selected if each.name not in tiered], *sizes
             )
         await in_slices(acls_and_quotas.examine, found, controller, of_acls, users)
-        if not isinstance(settings, ApiError):
+        if isinstance(settings, ApiError):
+            found.note("limits", f"the source does not tell its brokers' limits ({settings.code.name}); compare them")
+        else:
             limits.examine(found, context, settings, kinds={each.kind for each in reading.groups.values()})
         promotion.examine_pace(found, groups_s=seconds, others_s=self._others_s, round_trip_s=round_trip_s)
         return await in_slices(groups.count, reading, names)
