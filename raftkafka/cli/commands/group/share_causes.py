@@ -160,8 +160,8 @@ def _of_losses(group_id: str, accounts: Accounts, configs: Mapping[str, str | No
         yield Cause("given_up", None, text)
     if (text := lost(accounts, "expired")) is not None:
         text += (
-            f" Their producers must send them again. Keep the workers of {group_id} running, or raise the topic's "
-            "retention.ms and retention.bytes."
+            " Unless you have deleted them on purpose, their producers must send them again. Keep the workers of "
+            f"{group_id} running, or raise the topic's retention.ms and retention.bytes."
         )
         yield Cause("expired", None, text)
 
