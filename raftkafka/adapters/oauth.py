@@ -3,7 +3,7 @@
 A login makes the node read the keys if they are older than the refresh interval, if their file has changed, or if none
 of them fits its token. Invariants: one read runs at a time. Reads that fail or find nothing new are ever further apart,
 so forged tokens cannot flood the issuer. After a failed read the previous keys stay in use, and a token that
-they cannot judge is not called wrong: its client gets an error that it retries.
+they cannot judge is not called wrong: its login stays undecided, and the client tries again.
 """
 
 from __future__ import annotations

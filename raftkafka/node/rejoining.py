@@ -6,8 +6,8 @@ slices and only while something is missing, so a probe reads one attribute.
 
 Replicas that a reassignment is adding do not count, because no writer relies on them yet. A partition without a leader
 counts only from when it has one. A replica that a storage fault holds up counts for `FAULT_PATIENCE_S`: its log is
-offline, its disk is full, or the leader cannot serve its own log. The node is then ready, and both the response to the
-probe and a warning give the number of such partitions.
+offline, its disk is full, or the leader refuses its fetches. After that time the node can become ready, and both the
+response to the probe and a warning give the number of such partitions.
 """
 
 from __future__ import annotations

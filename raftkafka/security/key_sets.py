@@ -77,7 +77,7 @@ def read_key_set(content: bytes) -> tuple[IssuerKey, ...]:
 def candidates(keys: Sequence[IssuerKey], header: Mapping[str, Any]) -> list[IssuerKey]:
     """The keys that may have signed a token with this header. A key's `alg` only decides between several keys.
 
-    Unlike Kafka, the node tries each of these keys.
+    Unlike Kafka, the node tries each of these keys, up to `CANDIDATES_MAX`.
     """
     algorithm = header.get("alg")
     found = [

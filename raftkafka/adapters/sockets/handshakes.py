@@ -60,17 +60,14 @@ _REASONS: Final = {
 
 
 def why_failed(error: BaseException) -> str:
-    """The cause of a failed handshake, in one line.
-
-    A port probe or a misconfigured tool also closes its connection during the handshake. So if the clients work, the
-    operator should look for such a program at the logged address.
-    """
+    """The cause of a failed handshake, in one line."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"its certificate is refused: {error.verify_message}"
     if isinstance(error, ssl.SSLError):
         return _REASONS.get(error.reason or "", f"TLS handshake failed: {error.reason or error}")
     if isinstance(error, TimeoutError):
         return "no TLS handshake in time"
+    # If the clients work, the peer is probably a port probe or a misconfigured tool.
     return "it closed the connection during the handshake"
 
 

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 async def check_letters_topic(admin: Admin, resource: ConfigResource, changes: Iterable[AlterableConfig]) -> None:
     """Raises ApiError (INVALID_CONFIG) if the changes name a topic that cannot take letters.
 
-    That is a topic that is missing, compacted or not allowed for dead letters. What the user may not describe is not
-    checked.
+    Such a topic has an illegal name, is compacted, or is not allowed for dead letters. A missing topic is refused too,
+    unless the brokers create it. What the user may not describe is not checked.
     """
     for each in changes if resource.type is ResourceType.GROUP else ():
         is_named = each.name == NAME_CONFIG and each.operation == AlterOperation.SET

@@ -4,7 +4,7 @@ Several programs can share an address, and one of them may keep sending an outda
 
 - A user who has logged in from the address may borrow an attempt that the repeat of a wrong password has used up.
 - A wrong password that has run into the limit takes no further attempt, so the restored ones go to other logins. A
-  user's first login from the address therefore waits about `FAILURE_S` seconds.
+  user's first login cannot borrow, so at the limit it is refused until an attempt is restored.
 
 Invariant: only time restores a failed attempt, also a borrowed one. An attempt is charged before its credentials are
 checked, and a successful one gets back its own charge and nothing else. Borrowing therefore allows no further

@@ -14,7 +14,7 @@ from raftkafka.ports.access import Caller
 
 DETAILS_MAX: Final = 200
 OMITTED: Final = "(omitted)"
-"""An audit entry has this text in place of each path or name beyond `DETAILS_MAX`."""
+"""Replaces a new path or claimed name once an address has sent `DETAILS_MAX` different ones in a minute."""
 
 
 class HttpRefusals:

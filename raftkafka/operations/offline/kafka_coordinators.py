@@ -30,8 +30,8 @@ _UNFINISHED = frozenset({TransactionState.ONGOING, TransactionState.PREPARE_COMM
 _ADOPTED_GROUP_KEYS: Final = frozenset({0, 1, 2, 3, 6})
 """Offsets, classic groups, and the group epoch and assignment epoch of a consumer group, which thus arrives empty.
 
-A Streams group keeps only its offsets, so it arrives as an empty classic group. Each of these keys begins with the
-group id.
+Each of these keys begins with the group id. A Streams group keeps only its offsets, so it arrives as an empty classic
+group.
 """
 
 

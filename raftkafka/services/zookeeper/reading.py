@@ -2,8 +2,8 @@
 
 Rules and precedence are ZooKeeper's (`FinalRequestProcessor`, `DataTree.setWatches`, 3.8.4). Each request is
 answered from one image. It may pause, but the service lets no event come between a read and its watch. A client that may
-not read a node learns only that it exists.
-Its reads of that node fail with NOAUTH, even `exists`, and it gets no watch events for it.
+not read a node learns only that it exists. Its reads of that node fail with NOAUTH, even `exists`, but ADMIN is enough
+for `getACL`. It gets no watch events for the node, except for a deletion that it has missed while disconnected.
 """
 
 from __future__ import annotations

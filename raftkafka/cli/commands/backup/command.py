@@ -59,7 +59,7 @@ _at_option: Final = click.option(
 class _Outcome(NamedTuple):
     """How far `rk backup restore` has come. `report` is the plan, until the restore is done.
 
-    The notes of the final report begin with those of the plan. A dry run has no `restore_id`.
+    The final report may lack notes of the plan, so the JSON output has both. A dry run has no `restore_id`.
     """
 
     state: Literal["planned", "running", "done"]

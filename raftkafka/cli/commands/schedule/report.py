@@ -57,7 +57,10 @@ def document(found: ScheduleReport) -> dict[str, Any]:
 
 
 def record_row(record: NextRecord, shown: Preview | None) -> tuple[object, ...]:
-    """The row marks a record that the target refuses. It has `?` for a key and value that the user may not read."""
+    """The row marks a record that the target refuses.
+
+    Its key and value are `?` if the user may not read the record, or if the log no longer has it.
+    """
     parts = ("?", "?") if shown is None else (_cell(shown.key), _cell(shown.value))
     due = at(record.due_ms) if record.refusal is None else f"{at(record.due_ms)} (refused)"
     return (*record.place, record.offset, due, *parts)

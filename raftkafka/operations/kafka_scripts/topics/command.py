@@ -1,7 +1,7 @@
 """`kafka-topics.sh`, with the options and output of Kafka's TopicCommand.
 
-If the quota `controller_mutation_rate` refuses a change, the script reports THROTTLING_QUOTA_EXCEEDED at once. It does
-not wait and retry, as `rk` does.
+If the quota `controller_mutation_rate` refuses a change, the script fails at once. Unlike `rk`, it does not wait and
+retry.
 """
 
 from __future__ import annotations

@@ -19,7 +19,10 @@ from raftkafka.storage.replica.read_size import ReadSize
 from raftkafka.storage.replica.throttle import Throttle
 
 RESPONSE_BYTES_MAX: Final = 8 << 20
-"""The largest response that a fetch asks for. A leader holds up to two responses for each broker of the source."""
+"""The largest response that a fetch asks for.
+
+The session with a broker of the source holds up to two responses. Its stragglers have a fetch of their own.
+"""
 WAIT_S: Final = 0.5
 """How long the source may delay a response. It is a consumer's default: Kafka before 3.8 ends a remote read then."""
 HUNG_S: Final = 10.0
