@@ -63,7 +63,8 @@ KEYS: Final = (
         "advertised_listeners",
         parsers.listeners,
         "the addresses that clients are told to use; an empty host stands for the name of this machine. A broker never "
-        "connects to a client, so clients learn a new address only if they can still reach a broker that they know",
+        "connects to a client, so clients learn a new address only if they can still reach a broker that they know. "
+        "Prefer a DNS name to an address that may change",
     ),
     row(
         "allow.insecure.listeners",

@@ -235,7 +235,8 @@ def restore(
     up without restoring anything, use --dry-run.
 
     If other clusters have saved the same topic, the command watches their backups for up to 20 s. If they all still
-    run, it takes this cluster's own backup. Otherwise, or to avoid the wait, choose one with --cluster.
+    run, and this cluster cannot be the successor of one, it takes this cluster's own backup. Otherwise, or to avoid
+    the wait, choose one with --cluster. A successor has the same id, or a link, a copy or a restore from that cluster.
 
     A time in the future is refused. With delete.topic.enable=false, the restore cannot replace an empty topic.
     """
