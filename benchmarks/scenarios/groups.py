@@ -1,6 +1,7 @@
 """Large consumer groups (KIP-848) on one node: 1,000 members that share 10,000 partitions, and 10,000 idle members.
 
-The members speak Kafka's protocol, each on its own connection.
+The members speak Kafka's protocol, each on its own connection. The idle members get the default heartbeat interval,
+which grows with their number. With the interval set to 5 s, they take about twice the processor time.
 """
 
 from __future__ import annotations

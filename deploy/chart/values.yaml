@@ -23,6 +23,7 @@ config: {}
 persistence:
   size: 20Gi
   # Default: the cluster's default class. Use block devices, because a log needs working fsync and file locks.
+  # An upgrade cannot change it. If the claims stay unbound, uninstall, delete them, and install again.
   storageClass: ""
 
 # A node sizes its buffers by the memory limit. The rest of the limit serves as page cache.

@@ -1,7 +1,7 @@
 """Watches the reassignments in progress: withdraws those that would fill a disk, and says why others cannot end.
 
 It runs beside the `Mover`, whose steps can wait for a plan or a voter. An operator's own reassignments are not
-withdrawn; their target stops copying before it is full (`logs/disk_space`).
+withdrawn; their target stops copying before it is full (`partitions/disk_space`).
 
 The exception is a new controller that takes over while a goal moves replicas: it cannot tell the operator's moves from
 those of its predecessor.

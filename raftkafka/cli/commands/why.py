@@ -123,6 +123,9 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
     stopped is dead or disconnected, and its session will time out. If a static member has left, start its instance
     again or remove the member.
 
+    A classic rebalance waits for members that are busy or have crashed. To shorten it, keep every member polling, close
+    the consumers that you no longer use, or lower max.poll.interval.ms and session.timeout.ms.
+
     The command explains the lag of at most 50 partitions. docs/reference/cli-json.md lists the causes.
     """
     from raftkafka.cli.commands.group.history import group_document, group_sentences

@@ -72,10 +72,11 @@ class Consumer(Reading):
 
     The consumer's *outputs* are the sends of its reading task, of its handlers, and of the tasks and threads that inherit
     their context. A send without a consumer in its context, as under `run_in_executor`, is an output of every consumer
-    and job of the process that has records at that moment. So is a `send_and_wait` that was cancelled. No commit passes
-    a record until its outputs are acknowledged, or the program has seen their failure through the future and has gone on
-    without an exception. After a lost output, the next read begins at the last commit. A `seek` replaces that point if
-    it goes behind it, or if nothing was read since.
+    and job of the process that has records at that moment. A cancelled `send_and_wait` remains an output.
+
+    No commit passes a record until its outputs are acknowledged, or the program has seen their failure through the
+    future and has gone on without an exception. After a lost output, the next read begins at the last commit. A `seek`
+    replaces that point if it goes behind it, or if nothing was read since.
 
     Most settings have Kafka's names and defaults, and sizes are in bytes. Those that `Producer` has too mean the same.
 

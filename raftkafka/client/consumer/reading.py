@@ -298,9 +298,9 @@ class Reading(Positions):
     def __aiter__(self) -> AsyncIterator[ConsumerRecord]:
         """`async for record in consumer` waits indefinitely for each record, and ends when the consumer stops.
 
-        A record is done when the same loop asks for the next one. After `break` or an exception, the next read begins with
-        the undone record. The loop raises like `poll`, or ValueError if another `async for`, `batch` or `run` has taken
-        over its record.
+        A record is done when the same loop asks for the next one. After `break` or an exception, the next `run`,
+        `batch` or `async for` begins with the undone record, but a poll or `anext(consumer)` makes it done. The loop
+        raises like `poll`, or ValueError if another `async for`, `batch` or `run` has taken over its record.
         """
         if not self._running:
             return self  # `__anext__` ends the loop

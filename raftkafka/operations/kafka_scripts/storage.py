@@ -1,7 +1,7 @@
 """`kafka-storage.sh`, which Kafka tutorials run before a node's first start.
 
 A node creates its own log directories, so `format` checks the settings and writes nothing. As in Kafka, it exits with 1
-for a directory that is in use, unless --ignore-formatted is given.
+for a directory that a node has initialized, unless --ignore-formatted is given.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def parser() -> Parser:
     form.add_argument(
         "--cluster-id", "-t", metavar="ID", required=True, help="Ignored: the cluster generates its own id."
     )
-    form.add_argument("--ignore-formatted", "-g", action="store_true", help="Accept directories that are in use.")
+    form.add_argument("--ignore-formatted", "-g", action="store_true", help="Accept initialized directories.")
     form.add_argument("--release-version", "-r", metavar="VERSION", help="Accepted; see version-mapping.")
     form.add_argument(
         "--feature", "-f", metavar="FEATURE=LEVEL", action="append", help="Accepted; see version-mapping."

@@ -52,7 +52,8 @@ _at_option: Final = click.option(
     "--at",
     metavar="TIME",
     type=_ZonedTime(),
-    help="Use the newest restore point up to this time: 2024-05-31T13:30:00Z (UTC if it has no zone), or 90m for 90 minutes ago.",
+    help="Use the newest complete restore point up to this time: 2024-05-31T13:30:00Z (UTC if it has no zone), "
+    "or 90m for 90 minutes ago.",
 )
 
 

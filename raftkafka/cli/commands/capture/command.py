@@ -61,7 +61,8 @@ def capture(
     The cluster is only read. `rk up --load FILE` and `rk_cluster(load=FILE)` serve the records at their original offsets. A TIME is
     2024-05-31T13:30:00 (UTC unless it has a zone), @MILLISECONDS since 1970, or an age such as 15m.
 
-    A plain number is an offset. An offset or time outside the log stands for its start or end.
+    A plain number is an offset. An offset or time outside the log stands for its start or end. `--from committed`
+    starts each partition at the lowest offset that one of the groups has committed, or else at the start of its log.
 
     Each request is retried until --timeout-ms expires, so a capture survives a change of leader. A committed offset
     that is negative is not saved.

@@ -23,11 +23,12 @@ def redrive(name: str, topic: str | None, dry_run: bool, bootstrap_server: str, 
     """Send a share group's dead letters back.
 
     Produces each failed record to the group's retry topic, so that no other group gets it. Continues where the last
-    run ended. Waits while another run is sending. Names each letter that cannot be sent back, and then exits with 1.
+    run ended. Names each letter that cannot be sent back, and then exits with 1. While another run is sending, it waits
+    for up to --timeout-ms, and then fails.
 
-    A run stops at the letters that were the last when it began. After a crash, the next run may repeat up to 200
-    records. A letter that cannot be sent back stays in its topic, and is not tried again. The share group
-    GROUP.redrive stores the progress: reset its offsets to send letters again.
+    A run stops at the letters that were the last when it began. After a crash, a pause or a failed write, the next run
+    may repeat up to 200 records. A letter that cannot be sent back stays in its topic, and is not tried again. The
+    share group GROUP.redrive stores the progress: reset its offsets to send letters again.
 
     \b
     It needs these permissions:

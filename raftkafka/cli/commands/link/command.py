@@ -208,8 +208,9 @@ def promote(
     Stop the source's producers and consumers first. The command waits until the source is quiet and the lag is zero,
     verifies the copy and takes the last group offsets. A promotion cannot be undone.
 
-    No topic opens before all named ones are verified. Meanwhile, producers get a retriable error. New records begin at
-    each partition's end offset, which includes one marker for each transaction that --force has aborted.
+    Without --force, no topic opens before all named ones are verified. Meanwhile, producers get a retriable error. New
+    records begin at each partition's end offset, which includes one marker for each transaction that --force has
+    aborted.
 
     If a producer has stopped within a transaction, wait for its transaction.timeout.ms, or start it and stop it
     cleanly. Only the start offsets of a share group are copied, so its delivery counts start over.

@@ -106,6 +106,9 @@ def produce(
     A file is checked completely against the retention before the first write. A pipe is checked ahead only until it
     pauses, and for at most 10 s and 128 MiB. A record that is refused later counts as a bad line.
 
+    With a schema, a value_decoded that has a value_problem is refused, because it may differ from the record. Check the
+    line, and remove value_problem to send it.
+
     With a schema, a number for a float or double is rounded to the nearest value, but a decimal must fit exactly.
     A string key before --key-separator needs no quotes. With a schema or --format json, empty lines are skipped.
     """

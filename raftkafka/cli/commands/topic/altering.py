@@ -55,8 +55,8 @@ def alter(
     the command may be repeated. To change configs, use `rk config set`.
 
     A change of the replication factor needs ALTER on the cluster and DESCRIBE_CONFIGS on the topic. It is refused if
-    too few brokers can take replicas, below min.insync.replicas, and while a partition has no leader or is moving to
-    another number of replicas. The topic's schedule keeps its replicas.
+    too few brokers can take replicas, below min.insync.replicas, while a partition that must change has no leader, and
+    while a partition is moving to another number of replicas. The topic's schedule keeps its replicas.
     """
     from raftkafka.model.api.partitions import NewPartitions
 

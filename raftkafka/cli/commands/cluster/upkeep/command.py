@@ -53,7 +53,8 @@ def balance(**options: Any) -> int:
     """Even out replicas, bytes and leaders over the brokers.
 
     Prints the plan, starts it and waits until it is done. The controller moves the replicas, and continues if this
-    command ends. The exit code is 1 if the controller abandons the goal.
+    command ends. The exit code is 1 if another client cancels the balance, or if the cluster has changed since the
+    balance ended.
 
     The plan includes the internal topics, and gives a new broker its share of each topic. It ignores a difference of
     less than 64 KiB. A balance ends by electing the preferred leaders. A rate from --throttle applies until the moves
@@ -78,8 +79,8 @@ def drain(node_ids: Sequence[int], **options: Any) -> int:
     """Move all replicas off brokers.
 
     Prints the plan, starts it and waits until it is done. The brokers stay in the cluster, and get no new replicas
-    until the drain is withdrawn with --cancel. No other broker's replicas move. The exit code is 1 if the controller
-    abandons the drain.
+    until the drain is withdrawn with --cancel. No other broker's replicas move. The exit code is 1 if another client
+    cancels the drain.
     """
     from raftkafka.cli.commands.cluster.upkeep.goals import Drain
 
@@ -96,7 +97,7 @@ def remove(node_ids: Sequence[int], if_exists: bool, **options: Any) -> int:
     Prints the plan, starts it and waits until it is done. The controller moves the nodes' replicas away, takes their
     votes and unregisters them. Stop the nodes afterwards: one that is started again joins as a new, empty broker
     without a vote. A removed node that keeps running stays idle, and reports that it is not ready. The exit code is 1
-    if the controller abandons the removal.
+    if another client cancels the removal, or if a removed node has joined again before the command ends.
     """
     from raftkafka.cli.commands.cluster.upkeep.goals import Removal
 
