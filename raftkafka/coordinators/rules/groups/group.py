@@ -7,7 +7,6 @@ committed.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from functools import partial
 
 from raftkafka.coordinators.rules.groups.classic.membership import ClassicMembership
 from raftkafka.coordinators.rules.groups.consumer.membership import ConsumerMembership
@@ -142,11 +141,9 @@ class Group:
                 spared = topics
             else:
                 return []
-        expired = partial(self.offsets.expired, now_ms=now.wall_ms, retention_ms=retention_ms, spared=spared)
-        over = expired(since_ms=since_ms, among=among)
-        if isinstance(membership, ConsumerMembership):
-            over = expired(among=over)  # a tool or a consumer without a subscription may commit to an empty group
-        return over
+        return self.offsets.expired(
+            now_ms=now.wall_ms, retention_ms=retention_ms, since_ms=since_ms, spared=spared, among=among
+        )
 
     def expiry(self, *, retention_ms: int, now: Now) -> tuple[list[TopicPartitionTuple], bool]:
         """The `expired` offsets, and whether the group ends with them. May pause.

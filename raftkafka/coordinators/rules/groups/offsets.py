@@ -251,8 +251,10 @@ class CommittedOffsets:
         spared: frozenset[str] = NO_TOPICS,
         among: Iterable[TopicPartitionTuple] | None = None,
     ) -> list[TopicPartitionTuple]:
-        """The offsets whose retention is over, counted from the commit, or from `since_ms` (when the group became
-        empty). A client's own retention can only lengthen that: kafka-go's admin client asks for one day in every commit.
+        """The offsets whose retention is over, counted from both the commit and `since_ms` (when the group became empty).
+
+        The commit may be the later one: a reset, a link or a consumer without a subscription commits to an empty group.
+        A client's own retention can only lengthen the time: kafka-go's admin client asks for one day in every commit.
 
         `spared` topics are subscribed to: their offsets stay (KIP-211). So do those with a commit in flight.
         """
@@ -260,7 +262,7 @@ class CommittedOffsets:
         for topic, partition in _places(self._offsets) if among is None else among:
             if topic in spared or (value := self._stored(topic, partition)) is None:
                 continue
-            ends_ms = (value.commit_timestamp_ms if since_ms == NO_TIMESTAMP else since_ms) + retention_ms
+            ends_ms = max(value.commit_timestamp_ms, since_ms) + retention_ms
             if now_ms >= max(ends_ms, value.expire_timestamp_ms) and not self.is_changing(topic, partition):
                 over.append((topic, partition))
         return over

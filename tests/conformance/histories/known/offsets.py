@@ -7,10 +7,10 @@ from tests.conformance.histories.known.entry import Known
 
 KNOWN: Final = (
     Known(
-        "consumer protocol: expiry of offsets",
+        "expiry of offsets",
         "The retention of an empty group's offsets counts from when the group became empty, or from a later commit. "
-        "Kafka counts from each commit.",
-        "A group with rare commits would lose its offsets during a short stop. Classic groups have the same rule.",
+        "Kafka counts only from the first for a classic group, and only from each commit with the consumer protocol.",
+        "A group would lose a reset that follows a long stop, or its rare commits during a short stop.",
     ),
     Known(
         "short retention of a commit",

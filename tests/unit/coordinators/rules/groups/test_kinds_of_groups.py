@@ -131,10 +131,13 @@ def test_an_offset_of_an_empty_consumer_group_expires_after_both_its_commit_and_
         assert found == ([(name, 0) for name in topics], ends), now_ms
 
 
-def test_an_offset_of_an_empty_classic_group_expires_with_the_group_even_if_its_commit_is_later():
+def test_an_offset_of_an_empty_classic_group_expires_after_both_its_commit_and_the_last_member():
     group = with_offsets()
-    group.membership.protocol_type, group.membership.state_since_ms = "consumer", 50
-    assert group.expiry(retention_ms=10, now=Now(loop_s=0.0, wall_ms=60)) == ([("t", 0), ("u", 0)], True)
+    group.membership.protocol_type, group.membership.state_since_ms = "consumer", 200
+    group.offsets.apply(record("u", time_ms=300))
+    for now_ms, topics, ends in ((209, "", False), (210, "t", False), (309, "t", False), (310, "tu", True)):
+        found = group.expiry(retention_ms=10, now=Now(loop_s=0.0, wall_ms=now_ms))
+        assert found == ([(name, 0) for name in topics], ends), now_ms
 
 
 def test_without_a_protocol_type_only_the_time_of_the_commit_counts():
