@@ -35,9 +35,9 @@ def test_each_of_the_least_rights_is_needed_and_named(kafka, source, here, rk):
     source.write("guarded", "abc")
     source.commit("readers", "guarded", 1)
     needed = [
-        each for each in LEAST_RIGHTS if each.operation.name != "DESCRIBE_CONFIGS" or each.restype.name == "TOPIC"
+        each for each in LEAST_RIGHTS if (each.operation.name, each.restype.name) != ("DESCRIBE_CONFIGS", "GROUP")
     ]
-    if kafka.version == VERSION:  # it has quotas that can be listed, and a kind of group that has configs
+    if kafka.version == VERSION:  # it has a kind of group that has configs
         needed = LEAST_RIGHTS
         member = Member(source, "modern", ["guarded"], "consumer")
         with workload() as load:

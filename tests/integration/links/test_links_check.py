@@ -168,7 +168,7 @@ async def test_a_source_that_ignores_all_optional_requests_only_gives_warnings(p
     for name in ("LONG_S", "USUAL_S", "SHORT_S"):
         monkeypatch.setattr(steps, name, 0.3)
     said = " ".join(await sites.check())
-    unread = ("its configs", "its groups", "ACLs and quotas", "SCRAM users", "sizes of its logs", "brokers' limits")
+    unread = ("its configs", "its groups", "ACLs and quotas", "SCRAM users", "the sizes of", "the limits of")
     assert [each for each in unread if each not in said] == []
 
 

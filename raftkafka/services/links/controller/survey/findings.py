@@ -44,6 +44,13 @@ class Findings:
         else:
             self.note("topic", f"cannot be examined now ({error.code.name})", topic=topic)
 
+    def unread(self, kind: str, subject: str, error: ApiError, right: str) -> None:
+        """A comparison is left out, because a request has failed that needs this right on the source's cluster."""
+        why = error.code.name
+        if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            why = f"the link's user lacks the permission {right} on that cluster"
+        self.note(kind, f"{subject} cannot be compared with this cluster ({why})")
+
     def listed(self) -> tuple[LinkFinding, ...]:
         """Errors come first."""
         findings = [

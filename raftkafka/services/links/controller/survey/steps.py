@@ -127,7 +127,7 @@ class Survey:
         of_topics, (reading, seconds, round_trip_s), of_acls, users, settings, sizes = readings.result()
         tiered = await in_slices(configs.examine, found, context, selected, of_topics)
         if isinstance(sizes, ApiError):
-            found.note("room", f"the source does not tell the sizes of its logs ({sizes.code.name}); they may not fit")
+            found.unread("room", "the sizes of the source's logs", sizes, "Describe")
         else:
             # A tiered topic frees its local segments when a disk fills.
             await in_slices(
@@ -135,7 +135,7 @@ class Survey:
             )
         await in_slices(acls_and_quotas.examine, found, controller, of_acls, users)
         if isinstance(settings, ApiError):
-            found.note("limits", f"the source does not tell its brokers' limits ({settings.code.name}); compare them")
+            found.unread("limits", "the limits of the source's brokers", settings, "DescribeConfigs")
         else:
             limits.examine(found, context, settings, kinds={each.kind for each in reading.groups.values()})
         promotion.examine_pace(found, groups_s=seconds, others_s=self._others_s, round_trip_s=round_trip_s)
