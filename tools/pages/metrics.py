@@ -12,8 +12,8 @@ _PREAMBLE: Final = """\
 A node serves these Prometheus metrics, and on Linux the `process_*` ones, by default at `http://127.0.0.1:9644/metrics`.
 [Monitoring](../../ops/README.md) has alerts and dashboards. Only the controller exports the series of links, and a promoted link has no lag.
 
-It exports series for at most 2000 each of partitions, committed offsets, start offsets of share groups and mirrored topics. The `*_without_series` metrics count
-the rest. It also exports the 2000 schedules that are most late, and the age of the 250 share groups whose records have waited longest.
+A node exports series for up to 2000 each of partitions, committed offsets, start offsets of share groups and mirrored topics. The `*_without_series` metrics count
+the rest. It adds the 2000 schedules that are most late, and the age of the 250 share groups whose records have waited longest.
 
 It counts the records of 250 share groups separately, and the rest under `group=""`. These counters stay for an hour after the group last used the node.
 A leader that fails may miss a loss, but `rk why group` has the stored counts.

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Annotated, Any, Final, get_args, get_origin
 
 from raftkafka.model.api import Request, requests, response_of
-from raftkafka.model.encoding.fields import Length, Range
+from raftkafka.model.encoding.fields import LAST_UNLESS_DEFAULT, Length, Range
 from raftkafka.model.encoding.shape import field_of, is_optional, native_fields
 
 _LINE_MAX: Final = 150
@@ -69,7 +69,9 @@ def _lines(of: type) -> Iterator[str]:
 
 def _kind(hint: Any) -> str:
     notes = get_args(hint)[1:] if get_origin(hint) is Annotated else ()
-    return field_of(hint).text + "".join([f": {each}" for each in notes if isinstance(each, str)])
+    return field_of(hint).text + "".join(
+        [f": {each}" for each in notes if isinstance(each, str) and each != LAST_UNLESS_DEFAULT]
+    )
 
 
 if __name__ == "__main__":

@@ -97,7 +97,8 @@ def apply(
     The operations of an ACL may have any letter case, as in DESCRIBE_CONFIGS or DescribeConfigs, and "*" needs its
     quotes. Kafka's resource types delegation-token and user are accepted too.
 
-    The configs that workers set change only if the file names them. To remove one, use rk config delete.
+    Some configs that workers set, such as a group's dead-letter topic, change only if the file names them. To remove
+    one, use rk config delete.
 
     The command prints up to 100 mistakes. It needs a controller, fails while the whole cluster is being restored, and
     refuses ACLs if the cluster has no authorizer.

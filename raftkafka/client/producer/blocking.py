@@ -47,7 +47,7 @@ class BlockingProducer:
       the fork, and the child starts its own.
     - In the master process of uWSGI, each `send` waits for its record, for up to 10 s, and then disconnects, because a
       thread could block the forked workers.
-    - In a daemonic process, such as one of a `multiprocessing.Pool` or a Celery worker, each `send` waits for its record
+    - In a daemonic process, such as one of a `multiprocessing.Pool` or of Celery's prefork pool, each `send` waits for its record
       and raises its failure, because the parent kills such a process. To send many records at once there, use a `Producer`.
     - `os._exit(0)`, with which RQ ends a job, flushes too. After a loss, it prints the error and exits with 1. For this,
       importing the class wraps `os._exit`.

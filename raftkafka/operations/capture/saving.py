@@ -186,4 +186,4 @@ def _check_group(
     ]
     if outside:
         more = f" and {len(outside) - 1} more" if len(outside) > 1 else ""
-        warn(f"the offset of group {group!r} is outside the slice of {outside[0]}{more}: auto.offset.reset will apply")
+        warn(f"the offset of group {group!r} is outside the slice of {outside[0]}{more}: its consumers will be reset")

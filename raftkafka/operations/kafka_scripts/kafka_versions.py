@@ -20,7 +20,6 @@ from raftkafka.operations.client_properties.security import options_of
 _API_VERSIONS: Final = 18
 _VERSION: Final = 4
 """Earlier versions leave out the features whose lowest level is 0."""
-"""The first version that reports features."""
 _ANSWER_MAX_BYTES: Final = 1 << 20
 _SUPPORTED, _EPOCH, _FINALIZED = 0, 1, 2
 """Tags of the answer."""
