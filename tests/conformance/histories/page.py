@@ -21,7 +21,7 @@ Another one does so with fixed steps on tiered topics (`tests/conformance/test_t
 """
 
 _FIRST: Final = (
-    "Streams groups, telemetry, Kerberos",
+    "Streams groups (`group.protocol=streams`), telemetry, Kerberos",
     "compression levels",
     "delegation tokens",
     "SASL PLAIN",

@@ -12,7 +12,7 @@ KNOWN: Final = (
         "Tokens are not implemented.",
     ),
     Known(
-        "Streams groups, telemetry, Kerberos",
+        "Streams groups (`group.protocol=streams`), telemetry, Kerberos",
         "These are not supported.",
         "They are not implemented.",
     ),
