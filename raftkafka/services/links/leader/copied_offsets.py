@@ -1,7 +1,7 @@
 """Stores the offsets that a link brings, at the coordinators of their groups.
 
-Invariant: a link never undoes what a group has done here. A group with members keeps its offsets, and one that
-has read here only moves forward.
+Invariant: a group with members keeps its offsets, and a commit that a client has made here gives way only to a higher
+offset. From then on the offset is the source's again, and also follows a rewind there.
 
 The metadata of an offset is stored even if it exceeds `offset.metadata.max.bytes` here.
 """
