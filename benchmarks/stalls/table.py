@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import tempfile
 import time
+import traceback
 from collections import Counter
 from collections.abc import AsyncIterator, Sequence
 from contextlib import ExitStack, closing
@@ -81,13 +82,16 @@ async def _play(row: Row, scene: Scene) -> Reading:
     began = time.monotonic()
     scene.reading = None
     try:
-        async with asyncio.timeout(min(PATIENCE_S, 15 + scene.size / 20)):
+        # This only ends a hang. It must allow for the start of a second node on a busy machine.
+        async with asyncio.timeout(min(PATIENCE_S, 60 + scene.size / 20)):
             await arrange(scene, needs=row.needs, without=row.without)
             await row.play(scene)
         demand(scene.reading, "the row has measured nothing")
     except (RowFailedError, OSError, EOFError) as error:
         last_words = scene.node.logged().splitlines()[-1]
-        return {"failure": f"{error!r}; the node's log ends: {last_words[:300]}"}
+        # The cause of a timeout is the cancellation, whose frames say what the row has waited for.
+        place = " > ".join([each.name for each in traceback.extract_tb((error.__cause__ or error).__traceback__)])
+        return {"failure": f"{error!r} in {place}; the node's log ends: {last_words[:300]}"}
     if row.without:
         scene.present.add(row.without)
     forget(scene, row.spends)

@@ -13,10 +13,11 @@ from raftkafka.model.api.cluster import Metadata
 pytestmark = pytest.mark.nightly
 
 
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1800)
 async def test_every_row_succeeds(tmp_path):
     readings = await play(ROWS, SIZE_MIN, tmp_path)
-    assert {row.name: each["failure"] for row, each in zip(ROWS, readings, strict=True) if "failure" in each} == {}
+    failures = [f"{row.name}: {each['failure']}" for row, each in zip(ROWS, readings, strict=True) if "failure" in each]
+    assert not failures, "\n".join(failures)
     assert all(each["turn_ms"] > 0 for each in readings)
 
 
