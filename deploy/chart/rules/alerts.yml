@@ -22,7 +22,7 @@ groups:
           severity: critical
         annotations:
           summary: "cluster {{ $labels.cluster }} has no controller"
-          description: "The voters cannot form a majority. Topics cannot change and failed leaders are not replaced. Writes with acks=all stop after the session timeout."
+          description: "The voters cannot form a majority. Topics cannot change and failed leaders are not replaced. Writes stop after the session timeout."
           runbook_url: ops/runbooks/no-quorum.md
 
       - alert: RaftKafkaBackgroundTaskFailing
