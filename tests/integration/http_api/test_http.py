@@ -184,6 +184,18 @@ async def test_messages(cluster: Cluster) -> None:
     assert (await browser.get("/topics/t/messages?limit=500"))["scanned"] == 33, "nothing of it was written"
 
 
+async def test_a_message_reaches_a_topic_that_came_back_with_fewer_partitions(single: Cluster) -> None:
+    browser = await browser_of(single)
+    await single.create_topic("shrunk", partitions=8, replicas=1)
+    message = {"key": "a", "value": "v"}
+    assert (await browser.change("POST", "/topics/shrunk/messages", message))["partition"] > 0
+    async with Admin(single.bootstrap) as admin:
+        await admin.delete_topics(["shrunk"])
+    await single.create_topic("shrunk", partitions=1, replicas=1)
+    written = await browser.change("POST", "/topics/shrunk/messages", message)
+    assert (written["partition"], written["offset"]) == (0, 0)
+
+
 async def test_following(single: Cluster) -> None:
     await single.create_topic("t", partitions=1, replicas=1)
     browser = await browser_of(single)
