@@ -82,7 +82,7 @@ async def _play(row: Row, scene: Scene) -> Reading:
     began = time.monotonic()
     scene.reading = None
     try:
-        # This only ends a hang. It must allow for the start of a second node on a busy machine.
+        # This only ends a hang. On a busy machine, the probe may take long to find a node idle.
         async with asyncio.timeout(min(PATIENCE_S, 60 + scene.size / 20)):
             await arrange(scene, needs=row.needs, without=row.without)
             await row.play(scene)
