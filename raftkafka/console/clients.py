@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from raftkafka.client.portions import Portions
     from raftkafka.client.producer.producer import Producer
     from raftkafka.console.own_admin import OwnAdmin
+    from raftkafka.model.api.cluster import TopicMetadata
 
 CLIENT_ID: Final = "raftkafka-console"
 READERS_MAX: Final = 4
@@ -56,10 +57,15 @@ class Clients:
             return self._admin
 
     @asynccontextmanager
-    async def writer(self) -> AsyncIterator[Producer]:
-        """Yield the producer. A refused producer fails for good, so it is replaced: the caller may get the right later."""
+    async def writer(self, topic: TopicMetadata) -> AsyncIterator[Producer]:
+        """Yield the producer, once it knows the topic's present partitions, by which it places a key.
+
+        A refused producer fails for good, so it is replaced: the caller may get the right later.
+        """
         producer = await self._started_producer()
         try:
+            if await producer.partitions_for(topic.name) != len(topic.partitions):
+                await producer._router.refreshed(timeout_s=TIMEOUT_MS / 1000)
             yield producer
         except ApiError as error:
             if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED and self._producer is producer:

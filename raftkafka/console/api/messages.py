@@ -222,14 +222,8 @@ async def _write(
     headers: list[tuple[str, bytes | None]],
 ) -> Written:
     try:
-        async with context.clients.writer() as producer:
-            try:
-                written = await producer.send(topic, value, key=key, partition=partition, headers=headers)
-            except ApiError as error:
-                if partition is not None or error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
-                    raise
-                # The producer may have chosen a partition of an earlier topic with this name. Now it knows the new one.
-                written = await producer.send(topic, value, key=key, headers=headers)
+        async with context.clients.writer(await context.broker.topic(topic)) as producer:
+            written = await producer.send(topic, value, key=key, partition=partition, headers=headers)
     except ApiError as error:
         # A user who may write to no topic gets no producer id. That refusal names the cluster.
         if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from raftkafka.client import Admin, Consumer, TopicPartition
+from raftkafka.client.producer.partitioner import partition_by_key
+from raftkafka.model.api.partitions import NewPartitions
 from raftkafka.operations.local.layout import HOST
 from tests.support.console.http_client import Browser
 from tests.support.waiting import PATIENCE_S, eventually
@@ -184,16 +186,22 @@ async def test_messages(cluster: Cluster) -> None:
     assert (await browser.get("/topics/t/messages?limit=500"))["scanned"] == 33, "nothing of it was written"
 
 
-async def test_a_message_reaches_a_topic_that_came_back_with_fewer_partitions(single: Cluster) -> None:
+async def test_a_key_is_placed_by_the_topics_present_partitions(single: Cluster) -> None:
     browser = await browser_of(single)
-    await single.create_topic("shrunk", partitions=8, replicas=1)
-    message = {"key": "a", "value": "v"}
-    assert (await browser.change("POST", "/topics/shrunk/messages", message))["partition"] > 0
+
+    async def place() -> tuple[int, int]:
+        written = await browser.change("POST", "/topics/changing/messages", {"key": "a", "value": "v"})
+        return written["partition"], written["offset"]
+
+    await single.create_topic("changing", partitions=1, replicas=1)
+    assert await place() == (0, 0)
     async with Admin(single.bootstrap) as admin:
-        await admin.delete_topics(["shrunk"])
-    await single.create_topic("shrunk", partitions=1, replicas=1)
-    written = await browser.change("POST", "/topics/shrunk/messages", message)
-    assert (written["partition"], written["offset"]) == (0, 0)
+        await admin.create_partitions([NewPartitions(name="changing", count=8)])
+        assert await place() == (partition_by_key(b"a", 8), 0) == (4, 0)
+        for count in (8, 2, 7):
+            await admin.delete_topics(["changing"])
+            await single.create_topic("changing", partitions=count, replicas=1)
+            assert await place() == (partition_by_key(b"a", count), 0)
 
 
 async def test_following(single: Cluster) -> None:
