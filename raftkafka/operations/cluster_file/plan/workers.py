@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from raftkafka.client.admin.job_topics import ROOM_FOR_COPIES
 from raftkafka.model.queues import QUEUE_CONFIGS
 from raftkafka.model.schedules import owner_of
 from raftkafka.model.topics import RETRY_PREFIX
@@ -30,7 +31,8 @@ _SET_BY_WORKERS: Final = frozenset(
 
 def set_by_workers(present: Mapping[str, str]) -> dict[str, str]:
     """The configs of a topic or a group that change only if the file names them."""
-    return {key: value for key, value in present.items() if key in _SET_BY_WORKERS}
+    room = ROOM_FOR_COPIES.items() if _is_true(present.get(_TAKES_LETTERS)) else ()
+    return {key: value for key, value in present.items() if key in _SET_BY_WORKERS or (key, value) in room}
 
 
 def is_made_by_workers(topic: str) -> bool:

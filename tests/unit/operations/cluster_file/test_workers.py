@@ -13,7 +13,11 @@ from raftkafka.operations.cluster_file.state import State
 CLUSTER = """
 topics:
   jobs: {configs: {retention.share.groups: "mailer,cashier", tasks.application: shop}}
-  dlq.mailer: {configs: {retention.share.groups: mailer.redrive, errors.deadletterqueue.group.enable: true}}
+  dlq.mailer:
+    configs:
+      retention.share.groups: mailer.redrive
+      errors.deadletterqueue.group.enable: true
+      max.message.bytes: 67108864
   __retry.mailer.jo.0a1b2c3d: {configs: {retention.share.groups: mailer}}
   __schedule.__retry.mailer.jo.0a1b2c3d: {configs: {schedule.target.topic: __retry.mailer.jo.0a1b2c3d}}
 groups:
@@ -63,6 +67,7 @@ def test_what_workers_have_set_up_is_no_drift(text, keeps_unlisted):
         (topics("retention.share.groups: mailer"), "unfinished records of cashier"),
         (topics("retention.share.groups: ''"), "unfinished records of mailer, cashier"),
         (topics("tasks.application: forum"), None),
+        (topics(letters="max.message.bytes: 2000000"), None),
         (topics(letters="errors.deadletterqueue.group.enable: false"), "takes no more dead letters"),
     ],
 )
@@ -77,6 +82,12 @@ def test_only_the_named_config_changes_and_a_loss_needs_its_option(text, loss):
 def test_the_other_configs_of_a_workers_group_are_deleted_with_the_option(text):
     (change,) = planned(text, cluster=f"{CLUSTER}      share.record.lock.duration.ms: 20000").changes
     assert (change.details, list(change.needs)) == (("- share.record.lock.duration.ms: 20000",), [Guard.DELETION])
+
+
+def test_the_size_limit_of_an_ordinary_topic_is_removed():
+    cluster = "topics: {jobs: {configs: {max.message.bytes: 67108864}}}"
+    (change,) = planned("topics: {jobs: {}}", cluster=cluster).changes
+    assert change.details == ("- max.message.bytes: 67108864",)
 
 
 def test_no_file_deletes_the_topics_of_retries():
