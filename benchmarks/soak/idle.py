@@ -22,6 +22,8 @@ from benchmarks.soak.visitors import API_VERSIONS, Target, produce, produce_erro
 
 CONNECTIONS: Final = 10_000
 COST_MAX_KB: Final = 40
+TLS_COST_MAX_KB: Final = 70
+"""OpenSSL keeps 33 kB after the handshake, and 22 kB for a record, beside the 8 kB of a plain connection."""
 _AT_ONCE: Final = 20
 _PER_TOPIC: Final = 500
 """Each topic is deleted after so many writes, which bounds the use of the disk."""
@@ -56,7 +58,9 @@ def measure(directory: Path, count: int, *, tls: bool) -> Figure:
             _greeted(link)
     name = f"soak: {count:,} idle connections, {'TLS' if tls else 'plaintext'}"
     remarks = {"before_mb": round(before_mb), "after_mb": round(after_mb)}
-    return at_most(COST_MAX_KB, name, "kB each", (after_mb - before_mb) * 1_000 / count, remarks)
+    return at_most(
+        TLS_COST_MAX_KB if tls else COST_MAX_KB, name, "kB each", (after_mb - before_mb) * 1_000 / count, remarks
+    )
 
 
 @contextmanager

@@ -19,9 +19,15 @@ from typing import Final
 Buffer = bytes | bytearray | memoryview
 
 PIECE_BYTES: Final = 64 << 10
-"""The size of one read from the socket, and of one write. OpenSSL's buffers for them never shrink."""
+"""The size of one read from the socket, and of one write."""
+RECORD_BYTES: Final = (16 << 10) + 29
+"""A full record with AES-GCM. A `MemoryBIO` never shrinks, so the incoming one never gets more than this.
+
+The outgoing one gets a whole piece, because joining single records costs 8% more time.
+"""
 KEPT_MAX_BYTES: Final = 256 << 10
 """A peer that provokes alerts without reading them is cut off."""
+_NOTHING: Final = memoryview(b"")
 
 
 class SslStream:
@@ -31,13 +37,15 @@ class SslStream:
     """
 
     __slots__ = (
-        "_error", "_incoming", "_is_over", "_kept", "_outgoing", "_socket", "_uncounted", "has_ended", "has_more", "tls",
+        "_error", "_incoming", "_is_over", "_kept", "_outgoing", "_socket", "_uncounted", "_unread", "has_ended",
+        "has_more", "tls",
     )  # fmt: skip
 
     def __init__(self, connection: socket.socket, context: ssl.SSLContext) -> None:
         self._socket = connection
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self.tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
+        self._unread = _NOTHING  # received, but not yet in `_incoming`
         self._kept = b""  # encrypted, but not yet accepted by the socket
         self._uncounted = 0  # plain bytes that are encrypted, but that `send` has not reported as sent
         self._is_over = False
@@ -50,12 +58,13 @@ class SslStream:
     def shake_hands(self) -> None:
         """Take the next step. It raises `ssl.SSLWantReadError` unless that is the last. The caller then calls `flush`."""
         with suppress(BlockingIOError):
-            if not self._fill():
+            if not self._incoming.write(self._socket.recv(RECORD_BYTES)):
                 raise ConnectionResetError("the peer has closed the connection")
         self.tls.do_handshake()
 
     def _fill(self) -> int:
-        return self._incoming.write(self._socket.recv(PIECE_BYTES))
+        self._unread = memoryview(self._socket.recv(PIECE_BYTES))
+        return len(self._unread)
 
     def receive(self, buffer: memoryview, /) -> int:
         """Decrypt into `buffer`, which must not be empty, and return the number of bytes.
@@ -78,12 +87,8 @@ class SslStream:
             while True:
                 before, received = filled, self._fill() if must_fill else PIECE_BYTES
                 self._is_over, must_fill = not received, True
-                with suppress(ssl.SSLWantReadError):
-                    while filled < len(buffer) and not self._is_over:
-                        # Each call returns one record at most.
-                        count: int = self.tls.read(len(buffer) - filled, buffer[filled:])  # type: ignore[assignment]
-                        self._is_over = not count
-                        filled += count
+                while filled < len(buffer) and not self._is_over and (count := self._read_record(buffer[filled:])):
+                    filled += count
                 # Small records cost far more per byte than large ones, so they get only one read from the socket.
                 is_bulk = received == PIECE_BYTES and filled - before >= PIECE_BYTES // 2
                 if self._is_over or filled == len(buffer) or not is_bulk:
@@ -95,6 +100,21 @@ class SslStream:
         except OSError as error:
             self._is_over, self._error = True, error.with_traceback(None)
         return filled
+
+    def _read_record(self, buffer: memoryview) -> int:
+        """Decrypt at most one record. Return 0 if the received bytes are used up, or at the end of the stream."""
+        while True:
+            if unread := self._unread:
+                taken = self._incoming.write(unread[: RECORD_BYTES - self._incoming.pending])
+                self._unread = unread[taken:] or _NOTHING  # an empty view would keep the bytes alive
+            try:
+                count: int = self.tls.read(len(buffer), buffer)  # type: ignore[assignment]
+            except ssl.SSLWantReadError:
+                if not self._unread:
+                    return 0
+            else:
+                self._is_over = not count
+                return count
 
     def _answer_peer(self) -> None:
         """Send what OpenSSL has written by itself, such as an alert. If the socket is full, the next write sends it."""
@@ -115,13 +135,8 @@ class SslStream:
                 self._uncounted -= count
                 sent += count
             else:
-                self._encrypt(view[sent : sent + PIECE_BYTES])
+                self._uncounted = self.tls.write(view[sent : sent + PIECE_BYTES])
         return sent
-
-    def _encrypt(self, piece: memoryview) -> None:
-        """Each call of `write` makes only one record. They leave together, because the system call costs the most."""
-        while self._uncounted < len(piece):
-            self._uncounted += self.tls.write(piece[self._uncounted :])
 
     def flush(self) -> bool:
         """Send what is encrypted. Return False if the socket is full."""
@@ -139,4 +154,4 @@ class SslStream:
 
     def detach(self) -> None:
         """The caller closes the socket next, so another connection may get the number of its descriptor."""
-        self._kept, self._error = b"", None
+        self._unread, self._kept, self._error = _NOTHING, b"", None

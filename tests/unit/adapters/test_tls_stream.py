@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.adapters.tls.listener import ListenerTls
-from raftkafka.adapters.tls.stream import SslStream
+from raftkafka.adapters.tls.stream import RECORD_BYTES, SslStream
 from raftkafka.settings.tls import TlsSettings
 from tests.support.example_counts import examples
 from tests.support.security.certificates import certify
@@ -78,6 +78,17 @@ def test_each_byte_is_sent_once_whatever_the_next_call_offers(context, version, 
             arrived += client.read()
             assert len(arrived) >= sent
         assert CONTENT.startswith(arrived)
+
+
+def test_openssl_gets_one_record_at_a_time_because_its_buffer_never_shrinks(context):
+    with connected(SslStream, context) as (stream, client):
+        assert not client.offer(client.seal(CONTENT[:60_000]))
+        buffer, plain = memoryview(bytearray(999)), b""
+        for _ in range(100):
+            plain += buffer[: stream.receive(buffer)]
+            assert stream._incoming.pending <= RECORD_BYTES
+        assert plain == CONTENT[:60_000]
+        assert not stream._unread.obj
 
 
 def test_one_call_takes_only_some_of_many_small_records(context):
