@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import sys
 from concurrent.futures import Future, InvalidStateError, as_completed, wait
 
 import pytest
 
 from raftkafka.client.producer.receipt import Receipt
 from raftkafka.client.types import RecordMetadata
+from tests.unit.tracing import traced_by
 
 METADATA = RecordMetadata("t", 0, 7, 0)
 
@@ -48,12 +48,8 @@ def interleaved(first, second, step: int) -> bool:
             second()
         return trace
 
-    earlier = sys.gettrace()
-    sys.settrace(trace)
-    try:
+    with traced_by(trace):
         first()
-    finally:
-        sys.settrace(earlier)
     if left > 0:
         second()
     return left <= 0

@@ -1,6 +1,5 @@
 """The coordinator's assignors. tests/conformance/test_assignors.py compares them with Kafka's."""
 
-import gc
 import random
 import subprocess
 import sys
@@ -14,6 +13,7 @@ from raftkafka.coordinators.rules.groups.consumer.assignors import Candidate, as
 from raftkafka.model.slices import PAUSE
 from tests.support.example_counts import examples
 from tests.support.groups.group_shapes import flat, moved, random_group, topic_id
+from tests.unit.tracing import traced_by
 
 A, B, C = map(topic_id, range(3))
 both = pytest.mark.parametrize("name", ["uniform", "range"])
@@ -128,15 +128,8 @@ def test_few_lines_run_between_two_marks(name, size, topics, partitions):
         lines[-1] += 1
         return trace
 
-    token, tracer = PAUSE.set(lambda: lines.append(0)), sys.gettrace()
-    gc.disable()  # the finalizers of other tests' garbage would count as lines
-    sys.settrace(trace)
-    try:
+    with PAUSE.set(lambda: lines.append(0)), traced_by(trace):
         assign(name, members, counts)
-    finally:
-        sys.settrace(tracer)
-        gc.enable()
-        PAUSE.reset(token)
     # Only one-line comprehensions over members or topics may run without marks.
     assert max(lines) < 4 * max(size, topics, 200)
 
