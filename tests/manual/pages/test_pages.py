@@ -75,9 +75,13 @@ def packages(tmp_path_factory):
     return directory
 
 
+def is_for_contributors(page: Path) -> bool:
+    return page.parent.name == "internals"
+
+
 def case_of(page: Path):
     """The commands for contributors start searches."""
-    level = pytest.mark.nightly if page.parent.name == "internals" else pytest.mark.release
+    level = pytest.mark.nightly if is_for_contributors(page) else pytest.mark.release
     return pytest.param(page, id=str(page.relative_to(ROOT)), marks=level)
 
 
@@ -86,6 +90,8 @@ def case_of(page: Path):
 @pytest.mark.parametrize("page", list(map(case_of, RUNNING)))
 def test_its_blocks_run(page, tmp_path, packages):
     here = tmp_path / "raftkafka"
+    if is_for_contributors(page):  # some of their commands run an earlier release
+        subprocess.run(["git", "clone", "--quiet", "--shared", ROOT, here], check=True)
     tracked = subprocess.run(["git", "ls-files", "-z"], cwd=ROOT, capture_output=True, check=True).stdout.decode()
     for name in filter(None, tracked.split("\0")):
         if (ROOT / name).exists():
