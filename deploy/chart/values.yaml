@@ -18,6 +18,8 @@ imagePullSecrets: []
 
 # Settings of server.properties, such as `log.retention.hours: 72`. A change restarts the pods one by one.
 # The chart sets broker.machine to the pod's Kubernetes node, which `config` cannot override.
+# Unless set here, default.replication.factor is `replicas`, up to 3, and min.insync.replicas is 2 with a factor of 3.
+# After growing to three pods, a topic with two replicas therefore needs both, until `rk cluster replicate` adds one.
 config: {}
 
 persistence:
