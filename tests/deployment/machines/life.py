@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
+from tests.deployment.machines import logins
 from tests.deployment.machines.obstacles import until_none
 from tests.deployment.machines.repairs import PACKAGE, Repairs
 from tests.deployment.machines.site import ADMIN, NODES, host_name, shell, side_by_side
@@ -115,6 +116,7 @@ class Life(Repairs):
     def growth(self) -> None:
         add, remove = self._manual["Add or remove a host"]
         fourth, processes = self._site.provide(4), self._admin.processes()
+        logins.hurry_compiler(fourth)
         self._admin.run(f"mkdir modules && mv {PACKAGE}/record/*.so modules")  # as for another kind of host
         assert "compiling " in self._admin.run(add)
         assert {each["state"] for each in self._admin.status()["compiled_code"]} == {"complete"}

@@ -44,5 +44,16 @@ def remove_ensurepip(host: Machine) -> None:
     host.run(PYTHON_LINK, "-c", "import ensurepip, shutil; shutil.rmtree(ensurepip.__path__[0])")
 
 
+def hurry_compiler(host: Machine) -> None:
+    """With optimization, all modules take minutes of processor time, and on a busy machine more than a command may."""
+    script = r"""
+        cc=$(type -P cc)
+        mv "$cc" "$cc-real"
+        printf '#!/bin/sh\nexec %s "$@" -O0\n' "$cc-real" > "$cc"
+        chmod 755 "$cc"
+    """
+    host.run("bash", "-ec", script)
+
+
 def remove_compiler(host: Machine) -> None:
     host.run("bash", "-c", "type -aP cc gcc | xargs rm -f")
