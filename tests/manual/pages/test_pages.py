@@ -17,6 +17,7 @@ from tests.manual.pages.terminal import Machine, Terminal
 from tests.manual.runbooks.pages import _commands, not_printed
 from tests.support.page_blocks import RUN, TEXT, Block, blocks, statements
 from tests.support.paths import ROOT
+from tests.support.release import CACHE, PREVIOUS_RELEASE, release
 
 ELSEWHERE: Final = {
     "docs/operations/compatibility.md": "tests/manual/runbooks/test_planned_pages.py",
@@ -105,6 +106,9 @@ def test_its_blocks_run(page, tmp_path, packages):
         "UV_CONFIG_FILE": str(packages / "uv.toml"),
         "PIP_DISABLE_PIP_VERSION_CHECK": "1",
     }
+    if is_for_contributors(page):  # the machine has no network to install the release
+        release(PREVIOUS_RELEASE)
+        environment["XDG_CACHE_HOME"] = str(CACHE.parents[1])
     if page.name != "README.md":
         # The page assumes that raftkafka is installed and, where relevant, that `make test` has been run.
         (here / ".venv").symlink_to(Path(sys.prefix))
