@@ -48,7 +48,7 @@ def producer():
 
 @pytest.fixture
 def context(producer):
-    clients = SimpleNamespace(writer=lambda: nullcontext(producer))
+    clients = SimpleNamespace(writer=lambda topic: nullcontext(producer))
     view = SimpleNamespace(schedules_of=lambda topic: {"later": "t"} if topic == "later" else {})
     return SimpleNamespace(
         broker=AsyncMock(view=view), clients=clients, registry=RegistryClient(registry), sandbox=InProcessSandbox()
