@@ -103,6 +103,7 @@ def _check_repeated(view: memoryview, incoming: Incoming) -> None:
 
 
 def _measured(received: bytes, counts: Counter[str]) -> None:
+    feed(received, Counter())  # a process creates each codec once, at its first use
     tracemalloc.start()
     try:
         kept = feed(received, counts)
@@ -116,8 +117,6 @@ def _measured(received: bytes, counts: Counter[str]) -> None:
 
 def run(*, frames: int, seed: int) -> Counter[str]:
     """Feed `frames` mutated frames; return the count of each outcome."""
-    for frame in FRAMES:
-        feed(frame, Counter())  # the codecs are created on first use
     rng = random.Random(seed)
     counts: Counter[str] = Counter()
     for number in range(frames):
