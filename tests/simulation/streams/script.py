@@ -287,6 +287,8 @@ class Script:
         self.cluster.served.node.parts.registration.report_soon()  # so the lease ends at the same time in both releases
         await self.scene.tick()
         self.cluster.world.network.sever(ways)
+        # The follower's last fetch expires first. The releases would answer it with different numbers of pipelined writes.
+        await self.scene.tick(13)
         for _ in range(10):
             await self._work(1)
             await self.scene.tick(8)
