@@ -17,8 +17,17 @@ from tests.support.paths import ROOT
 
 MODULES: Final = (sources.RUNTIME, *sources.SOURCES)
 _CACHE: Final = ROOT / "build" / "sanitized"
-# Without -fwrapv, so that UBSan finds an overflow that Cython does not check.
-_FLAGS: Final = ("-Og", "-g1", "-fno-omit-frame-pointer", "-fsanitize=address,undefined", "-fsanitize-trap=undefined")
+_FLAGS: Final = (
+    "-Og",
+    "-g1",
+    "-fno-omit-frame-pointer",
+    # Without -fwrapv, so that UBSan finds an overflow that Cython does not check.
+    "-fsanitize=address,undefined",
+    "-fsanitize-trap=undefined",
+    # Greenlets share one stack, so the sanitizer would take the frame of a paused function for one that has returned.
+    # The sources keep no buffers on the stack.
+    "--param=asan-stack=0",
+)
 _OPTIONS: Final = (
     "detect_leaks=0",  # Python does not free everything when it exits
     "handle_sigill=1",  # undefined behavior traps, with one of these two signals
