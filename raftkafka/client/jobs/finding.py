@@ -85,9 +85,15 @@ class Trail:
         self.id = job_id
         self.unfinished: list[FoundJob] = []
         """The records from which the job could still start, whatever its mark says."""
+        self.unsettled: list[FoundJob] = []
+        """The letters that a redrive would send. A job that was delivered twice may have several."""
         self._records = [] if first is None else [first]
         self._letters: list[FoundJob] = []
         self._searches: dict[TopicPartition, Search] = {}
+
+    @property
+    def is_unique(self) -> bool:
+        return any(each.is_unique for each in self._records)
 
     async def look(self) -> FoundJob | None:
         """None if no record of the job is left. Raises RaftKafkaError."""
@@ -120,11 +126,13 @@ class Trail:
             job = min(self.unfinished, key=lambda each: UNFINISHED.index(each.state))
         elif job.state is JobState.DEAD:
             job = job._replace(state=JobState.DONE)
-        for key, dead in zip(keys, self._letters, strict=True):
+        letters = list(zip(keys, self._letters, strict=True))
+        self.unsettled = [dead for key, dead in letters if key not in marks and dead in waiting]
+        if self.unsettled and not self.unfinished:
+            return self.unsettled[0]
+        for key, dead in letters:
             if key in marks and marks[key].kind is Kind.DISCARDED and not self.unfinished:
                 job = dead._replace(state=JobState.CANCELLED)
-            elif key not in marks and dead in waiting and not self.unfinished:
-                return dead
         if (mark := marks.get(key_of(self.id))) is None:
             return job
         # The canceller may have died after the schedule dropped the job, or have lost that response.

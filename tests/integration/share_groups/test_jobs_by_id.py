@@ -17,6 +17,7 @@ from raftkafka.client.jobs.finding import find
 from raftkafka.client.jobs.ids import key_of, new_id
 from raftkafka.client.jobs.queue_view import QueueView
 from raftkafka.client.jobs.sweeping import sweep
+from raftkafka.model.queues import marks_topic
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
 from raftkafka.model.schedules import DUE_MAX_MS
 from raftkafka.tasks import Cancellation, Job, JobFailedError, JobState, shared_producer
@@ -180,6 +181,33 @@ def test_a_cancellation_discards_every_letter_of_a_job_that_died_twice(cluster, 
         reaches(job, JobState.DEAD)
     assert job.cancel() is Cancellation.CANCELLED
     assert job.state() is JobState.CANCELLED
+    assert job.id not in rk(cluster, "group dead-letters tasks").out
+
+
+def test_a_copy_of_a_cancelled_dead_job_does_not_run(cluster, shop, tmp_path):
+    job = shop.charge.enqueue("repeated")
+    [record] = cluster.records(TOPIC, at_least=1)
+    with worker(tmp_path, "id_shop"):
+        reaches(job, JobState.DEAD)
+    shared_producer().send_and_wait(TOPIC, record.value)
+    assert job.cancel() is Cancellation.CANCELLED
+    (tmp_path / "bank").touch()
+    with worker(tmp_path, "id_shop") as says:
+        wait_until(lambda: b"skipped" in (cluster.records(marks_topic(TOPIC))[-1].value or b""), "the worker skips it")
+        assert "charged repeated" not in says("")
+    assert job.state() is JobState.CANCELLED
+
+
+def test_a_retry_settles_every_letter_of_a_job_that_died_twice(cluster, shop, tmp_path):
+    job = shop.charge.enqueue("repeated")
+    [record] = cluster.records(TOPIC, at_least=1)
+    shared_producer().send_and_wait(TOPIC, record.value)
+    with worker(tmp_path, "id_shop"):
+        cluster.records("dlq.tasks", at_least=2)
+        reaches(job, JobState.DEAD)
+        (tmp_path / "bank").touch()
+        assert rk(cluster, f"jobs retry {job.id}").code == 0
+        reaches(job, JobState.DONE)
     assert job.id not in rk(cluster, "group dead-letters tasks").out
 
 
