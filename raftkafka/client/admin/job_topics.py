@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 COPY_MAX_BYTES: Final = 64 << 20
 """The size limit in retry and dead-letter topics. A copy has more headers than its record, and is not compressed."""
 ROOM_FOR_COPIES: Final = {"max.message.bytes": str(COPY_MAX_BYTES)}
+NOT_COMPACTED: Final = {"cleanup.policy": "delete"}
+"""The brokers may compact by default."""
 _RETENTIONS: Final = ("retention.ms", "retention.bytes")
 _KEEP_ALL: Final = dict.fromkeys(_RETENTIONS, str(10**18))
 """Stands in for `GROUPS_CONFIG` until the cluster has its feature level. Unlike -1, it is no operator's choice."""
@@ -63,7 +65,7 @@ class JobTopic:
         self._stand_ins: list[str] = []
         self._admin = admin
         self._group = group
-        self._configs = {"cleanup.policy": "delete", **configs}  # the brokers may compact by default
+        self._configs = {**NOT_COMPACTED, **configs}
         self._newer = {GROUPS_CONFIG: group_item(group), **(newer or {})}
 
     @property

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from raftkafka.client.admin.job_topics import ROOM_FOR_COPIES
+from raftkafka.client.admin.job_topics import NOT_COMPACTED, ROOM_FOR_COPIES
 from raftkafka.model.queues import QUEUE_CONFIGS
 from raftkafka.model.schedules import owner_of
 from raftkafka.model.topics import RETRY_PREFIX
@@ -31,8 +31,13 @@ _SET_BY_WORKERS: Final = frozenset(
 
 def set_by_workers(present: Mapping[str, str]) -> dict[str, str]:
     """The configs of a topic or a group that change only if the file names them."""
-    room = ROOM_FOR_COPIES.items() if _is_true(present.get(_TAKES_LETTERS)) else ()
-    return {key: value for key, value in present.items() if key in _SET_BY_WORKERS or (key, value) in room}
+    # Anyone may have set these keys, so only the workers' values stay, and only in their topics.
+    created: dict[str, str] = {}
+    if _is_true(present.get(_TAKES_LETTERS)):
+        created = NOT_COMPACTED | ROOM_FOR_COPIES
+    elif not QUEUE_CONFIGS.isdisjoint(present):
+        created = NOT_COMPACTED
+    return {key: value for key, value in present.items() if key in _SET_BY_WORKERS or created.get(key) == value}
 
 
 def is_made_by_workers(topic: str) -> bool:

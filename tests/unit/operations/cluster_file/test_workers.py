@@ -12,12 +12,13 @@ from raftkafka.operations.cluster_file.state import State
 
 CLUSTER = """
 topics:
-  jobs: {configs: {retention.share.groups: "mailer,cashier", tasks.application: shop}}
+  jobs: {configs: {retention.share.groups: "mailer,cashier", tasks.application: shop, cleanup.policy: delete}}
   dlq.mailer:
     configs:
       retention.share.groups: mailer.redrive
       errors.deadletterqueue.group.enable: true
       max.message.bytes: 67108864
+      cleanup.policy: delete
   __retry.mailer.jo.0a1b2c3d: {configs: {retention.share.groups: mailer}}
   __schedule.__retry.mailer.jo.0a1b2c3d: {configs: {schedule.target.topic: __retry.mailer.jo.0a1b2c3d}}
 groups:
@@ -84,10 +85,10 @@ def test_the_other_configs_of_a_workers_group_are_deleted_with_the_option(text):
     assert (change.details, list(change.needs)) == (("- share.record.lock.duration.ms: 20000",), [Guard.DELETION])
 
 
-def test_the_size_limit_of_an_ordinary_topic_is_removed():
-    cluster = "topics: {jobs: {configs: {max.message.bytes: 67108864}}}"
-    (change,) = planned("topics: {jobs: {}}", cluster=cluster).changes
-    assert change.details == ("- max.message.bytes: 67108864",)
+@pytest.mark.parametrize("config", ["max.message.bytes: 67108864", "cleanup.policy: delete"])
+def test_an_ordinary_topic_loses_a_config_that_workers_set_too(config):
+    (change,) = planned("topics: {jobs: {}}", cluster=f"topics: {{jobs: {{configs: {{{config}}}}}}}").changes
+    assert change.details == (f"- {config}",)
 
 
 def test_no_file_deletes_the_topics_of_retries():
