@@ -198,6 +198,20 @@ def test_a_copy_of_a_cancelled_dead_job_does_not_run(cluster, shop, tmp_path):
     assert job.state() is JobState.CANCELLED
 
 
+def test_a_copy_of_a_cancelled_unique_job_still_runs_for_those_that_wait_with_it(cluster, shop, tmp_path):
+    charge = shop.charge.using(unique="order")
+    job = charge.enqueue("shared")
+    [record] = cluster.records(TOPIC, at_least=1)
+    with worker(tmp_path, "id_shop"):
+        reaches(job, JobState.DEAD)
+    shared_producer().send_and_wait(TOPIC, record.value, key=record.key, headers=record.headers, partition=0)
+    charge.enqueue("shared")
+    assert job.cancel() is Cancellation.CANCELLED
+    (tmp_path / "bank").touch()
+    with worker(tmp_path, "id_shop") as says:
+        assert "charged shared" in says("charged shared")
+
+
 def test_a_retry_settles_every_letter_of_a_job_that_died_twice(cluster, shop, tmp_path):
     job = shop.charge.enqueue("repeated")
     [record] = cluster.records(TOPIC, at_least=1)
