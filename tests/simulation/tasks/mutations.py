@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from heapq import merge
 from math import inf
@@ -12,6 +12,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from raftkafka.client.admin.redrive import Redrive
+from raftkafka.client.jobs.finding import Trail
 from raftkafka.client.jobs.settled import SettledLetters
 from raftkafka.client.share.later import LaterRetries
 from raftkafka.model.errors import RaftKafkaError
@@ -65,11 +66,15 @@ def read_the_marks_only_once() -> Bug:
     return _replaced(Gate, "_read", make)
 
 
-def redrive_a_discarded_job() -> Bug:
+@contextmanager
+def redrive_a_discarded_job() -> Iterator[None]:
+    """The job counts as unique, because any other has a mark on its id too, with which a worker skips it."""
+
     async def others(self: SettledLetters, letters: Any) -> list[Any]:
         return list(letters)
 
-    return _replaced(SettledLetters, "others", lambda _: others)
+    with _replaced(SettledLetters, "others", lambda _: others), _replaced(Trail, "is_unique", lambda _: True):
+        yield
 
 
 def forget_the_ticks_before_a_worker_started() -> Bug:
