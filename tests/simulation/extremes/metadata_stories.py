@@ -210,3 +210,4 @@ async def schemas(site):
     await site.vary("SyncSchemas", topic_id=end.topic_id, offset=end.end_offset, changes=changes)
     assert (await site.ask("SyncSchemas")).end_offset > end.end_offset, "nothing can be appended"
     await site.ask("DeleteSchemas")
+    await site.until_logs_are_open()  # a node that still knows the topic would not create it for the next round
